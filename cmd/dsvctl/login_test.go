@@ -57,7 +57,7 @@ type issuerKey struct{}
 // startIssuers gives a script $ISSUER with issuer.pem and keys.json, a GitHub $RUNNER, and a SPIFFE $AGENT with bundle.json.
 func startIssuers(t *testing.T, env *testscript.Env) error {
 	i := issuer.Start(t)
-	i.ServePerson(issuer.Claims{"sub": "7", "email": "bea@example.com", "email_verified": true, "groups": []string{"all", "dev"}})
+	i.ServeUser(issuer.Claims{"sub": "7", "email": "bea@example.com", "email_verified": true, "groups": []string{"all", "dev"}})
 	env.Values[issuerKey{}] = i
 	env.Setenv("ISSUER", i.URL)
 

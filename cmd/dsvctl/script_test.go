@@ -50,7 +50,7 @@ func TestScripts(t *testing.T) {
 			v := apitest.New()
 			n := apitest.Serve(t, v, nil)
 			env.Values[nodeKey{}] = served{v, n}
-			v.SetState(dsv.Status{Node: "n1", Members: []dsv.MemberStatus{{Node: "n1", Addr: strings.TrimPrefix(n.URL, "https://")}}})
+			v.SetStatus(dsv.Status{Node: "n1", Members: []dsv.MemberStatus{{Node: "n1", Addr: strings.TrimPrefix(n.URL, "https://")}}})
 			for name, token := range map[string]string{
 				"admin": v.Token(auth.Admin, ""), "operator": v.Token(auth.AllVerbs, ""), "reader": v.Token(auth.Read|auth.List, "team-a"), "creator": v.Token(auth.Create, "team-a"),
 				"unknown": string(auth.NewToken().Text().Reveal()),
@@ -154,7 +154,7 @@ func fail(ts *testscript.TestScript, _ bool, args []string) {
 // state sets what status answers: state degraded
 func state(ts *testscript.TestScript, _ bool, args []string) {
 	at := dsv.Time{Time: apitest.Epoch}
-	ts.Value(nodeKey{}).(served).Gateway.SetState(dsv.Status{
+	ts.Value(nodeKey{}).(served).Gateway.SetStatus(dsv.Status{
 		Cluster: "test", Node: "n1", Software: "0.1", State: args[0], Why: []string{"n2 does not answer"},
 		Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members: []dsv.MemberStatus{

@@ -204,7 +204,7 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	stuck := time.AfterFunc(long.Patience, func() { _ = cmd.Process.Kill() })
+	stuck := time.AfterFunc(long.Timeout, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() { stuck.Stop() })
 	return control, tty, cmd
 }
@@ -212,7 +212,7 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 // readUntil reads what the command writes, up to text.
 func readUntil(t *testing.T, control *os.File, text string) {
 	t.Helper()
-	if err := control.SetReadDeadline(time.Now().Add(long.Patience)); err != nil {
+	if err := control.SetReadDeadline(time.Now().Add(long.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	var seen []byte

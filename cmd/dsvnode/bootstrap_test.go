@@ -88,15 +88,15 @@ func (o *output) String() string {
 // running is a process of dsvnode.
 type running struct {
 	*exec.Cmd
-	said  output
-	ended bool
+	printed output
+	exited  bool
 }
 
 func (f *firstStart) start(t *testing.T, env []string, args ...string) *running {
 	t.Helper()
 	p := &running{Cmd: exec.CommandContext(t.Context(), filepath.Join(f.bin, "dsvnode"), args...)}
-	p.said.c.L = &p.said.mu
-	p.Env, p.Stdout, p.Stderr = append(os.Environ(), env...), &p.said, &p.said
+	p.printed.c.L = &p.printed.mu
+	p.Env, p.Stdout, p.Stderr = append(os.Environ(), env...), &p.printed, &p.printed
 	if err := p.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func (f *firstStart) start(t *testing.T, env []string, args ...string) *running 
 }
 
 func (p *running) kill() {
-	if !p.ended {
+	if !p.exited {
 		_ = p.Process.Kill()
 		p.wait()
 	}
@@ -114,20 +114,20 @@ func (p *running) kill() {
 // wait waits for the process to exit, and returns the exit code.
 func (p *running) wait() int {
 	_ = p.Wait()
-	p.ended = true
+	p.exited = true
 	return p.ProcessState.ExitCode()
 }
 
 // until waits for a text in the output.
 func (p *running) until(t *testing.T, text string) {
 	t.Helper()
-	late := time.AfterFunc(time.Minute, func() { _ = p.Process.Kill(); p.said.c.Broadcast() })
+	late := time.AfterFunc(time.Minute, func() { _ = p.Process.Kill(); p.printed.c.Broadcast() })
 	defer late.Stop()
-	p.said.mu.Lock()
-	defer p.said.mu.Unlock()
-	for end := time.Now().Add(time.Minute); !strings.Contains(p.said.b.String(), text); p.said.c.Wait() {
+	p.printed.mu.Lock()
+	defer p.printed.mu.Unlock()
+	for end := time.Now().Add(time.Minute); !strings.Contains(p.printed.b.String(), text); p.printed.c.Wait() {
 		if time.Now().After(end) {
-			t.Fatalf("it did not say %q but\n%s", text, p.said.b.String())
+			t.Fatalf("it did not say %q but\n%s", text, p.printed.b.String())
 		}
 	}
 }
@@ -209,7 +209,7 @@ func TestBootstrapGivesUp(t *testing.T) {
 			if took := time.Since(began); took < 2*time.Second {
 				t.Errorf("took %v: the attempts are not spread over the time given", took)
 			}
-			said := p.said.String()
+			said := p.printed.String()
 			count := func(want int, text string) {
 				t.Helper()
 				if n := strings.Count(said, text); n != want {
@@ -235,7 +235,7 @@ func TestBootstrapGivesUp(t *testing.T) {
 					t.Errorf("the keeper that %s: %d attempts", what, n.Load())
 				}
 			}
-			if strings.Contains(good.said.String(), "keeping a share") {
+			if strings.Contains(good.printed.String(), "keeping a share") {
 				t.Error("a keeper has a share of a key that does not exist")
 			}
 			if t.Failed() {
@@ -257,12 +257,12 @@ func TestBootstrap(t *testing.T) {
 			t.Errorf("exit code %d, not %d", got, code)
 		}
 		for _, text := range texts {
-			if !strings.Contains(p.said.String(), text) {
+			if !strings.Contains(p.printed.String(), text) {
 				t.Errorf("it does not say %q", text)
 			}
 		}
 		if t.Failed() {
-			t.Fatalf("%s", &p.said)
+			t.Fatalf("%s", &p.printed)
 		}
 	}
 	first := f.bootstrap(t, "SPIKE_BOOTSTRAP_KEEPER_TIMEOUT=60s", "DSV_BOOTSTRAP_KEEPER_MAX_RETRIES=60")
@@ -274,7 +274,7 @@ func TestBootstrap(t *testing.T) {
 
 	serve := f.start(t, nil, "serve", "--config", f.lay.NodeConfig("n1"))
 	serve.until(t, `"root key collected"`)
-	if said := serve.said.String(); !strings.Contains(said, `"generation":1,"fresh":false`) || strings.Contains(said, "new root key") {
+	if said := serve.printed.String(); !strings.Contains(said, `"generation":1,"fresh":false`) || strings.Contains(said, "new root key") {
 		t.Errorf("it made another key:\n%s", said)
 	}
 	serve.kill()
@@ -285,7 +285,7 @@ func TestBootstrap(t *testing.T) {
 	}
 	demand(f.bootstrap(t), 0, "nothing was changed", "dsvctl unseal")
 	for _, k := range keepers {
-		if strings.Contains(k.said.String(), "keeping a share") {
+		if strings.Contains(k.printed.String(), "keeping a share") {
 			t.Error("a node with data was given a new root key")
 		}
 	}
@@ -306,9 +306,9 @@ func TestTwoBootstraps(t *testing.T) {
 		if code := p.wait(); code != 0 {
 			t.Errorf("exit code %d", code)
 		}
-		if strings.Contains(p.said.String(), "every keeper has confirmed its share") {
+		if strings.Contains(p.printed.String(), "every keeper has confirmed its share") {
 			winners++
-		} else if !strings.Contains(p.said.String(), fmt.Sprintf(`:%d"`, other.Process.Pid)) {
+		} else if !strings.Contains(p.printed.String(), fmt.Sprintf(`:%d"`, other.Process.Pid)) {
 			t.Error("it does not say who won")
 		}
 	}
@@ -316,6 +316,6 @@ func TestTwoBootstraps(t *testing.T) {
 		t.Errorf("%d made a key", winners)
 	}
 	if t.Failed() {
-		t.Logf("%s\n\n%s", &both[0].said, &both[1].said)
+		t.Logf("%s\n\n%s", &both[0].printed, &both[1].printed)
 	}
 }

@@ -45,7 +45,7 @@ func TestWorkloadAPI(t *testing.T) {
 			t.Fatal(err)
 		}
 		agent, address := workload.Start(t)
-		agent.Say(workload.SVID{ID: "spiffe://prod/dsv/prod/" + string(role) + "/" + name, Cert: cert, Key: key, Bundle: ca.PEM()})
+		agent.SetSVIDs(workload.SVID{ID: "spiffe://prod/dsv/prod/" + string(role) + "/" + name, Cert: cert, Key: key, Bundle: ca.PEM()})
 		r, w, err := os.Pipe()
 		if err != nil {
 			t.Fatal(err)

@@ -22,7 +22,7 @@ import (
 func TestAuditLog(t *testing.T) {
 	long.Slow(t)
 	w := start(t, cluster.Options{})
-	t.Run("questions", w.questions)
+	t.Run("questions", w.queries)
 	t.Run("rights", w.rights)
 	t.Run("batches", w.batches)
 	t.Run("logins and secrecy", w.loginsAndSecrecy)
@@ -32,7 +32,7 @@ func TestAuditLog(t *testing.T) {
 	t.Run("nodes that cannot record", w.cannotRecord)
 }
 
-func (w *world) questions(t *testing.T) {
+func (w *world) queries(t *testing.T) {
 	w.store(t, "shop", 5)
 	ci := w.issue(t, "ci", "shop", "read")
 	w.expect(t, 200, 0, ci, get("shop", 0))
@@ -88,10 +88,10 @@ func (w *world) loginsAndSecrecy(t *testing.T) {
 	w.store(t, "deployments", 1)
 	idp := issuer.Start(t)
 	role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: "deploy"}, Rules: []dsv.Rule{{Prefix: "deployments", Verbs: []string{"read"}}}}
-	must(t, w.Administer(ctx, w.client, crypt.Must(auth.RoleSetting(role))))
-	must(t, w.Administer(ctx, w.client, crypt.Must(auth.IssuerSetting(
+	must(t, w.PutAdminSetting(ctx, w.client, crypt.Must(auth.RoleSetting(role))))
+	must(t, w.PutAdminSetting(ctx, w.client, crypt.Must(auth.IssuerSetting(
 		dsv.Issuer{PolicyItem: dsv.PolicyItem{Name: "idp"}, Kind: "jwt", Issuer: idp.URL, Keys: string(idp.JWKS())}))))
-	must(t, w.Administer(ctx, w.client, crypt.Must(auth.BindingSetting(dsv.Binding{PolicyItem: dsv.PolicyItem{Name: "jobs"},
+	must(t, w.PutAdminSetting(ctx, w.client, crypt.Must(auth.BindingSetting(dsv.Binding{PolicyItem: dsv.PolicyItem{Name: "jobs"},
 		Issuer: "idp", Role: "deploy", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"job-7"}}, TTLSeconds: 600}))))
 
 	good, bad := idp.Sign(issuer.Claims{"sub": "job-7", "aud": "dsv"}), idp.Sign(issuer.Claims{"sub": "job-7", "aud": "x\n\x1b[2J"})
@@ -195,7 +195,7 @@ func (w *world) cannotRecord(t *testing.T) {
 	has(t, w.ctl(t, 6, "audit", "list", "-n", "busy"), "WARNING: records of n1 are missing from .* until .*: it could not write its audit log")
 }
 
-func TestRecordsOutliveARotationAndAPowerCut(t *testing.T) {
+func TestAuditRecordsOutliveARotationAndAPowerCut(t *testing.T) {
 	long.Only(t)
 	w := start(t, cluster.Options{})
 	w.store(t, "shop", 3)
@@ -204,7 +204,7 @@ func TestRecordsOutliveARotationAndAPowerCut(t *testing.T) {
 	w.ctl(t, 0, "keys", "rotate", "n1")
 	w.healthy(t)
 
-	must(t, errors.Join(w.Off(), w.On(ctx)))
+	must(t, errors.Join(w.PowerOff(), w.PowerOn(ctx)))
 	keys := crypt.Must(filepath.Glob(w.Layout().CustodianKey("*")))
 	eventually(t, func() error {
 		err := errors.Join(w.Ctl(ctx, "unseal", keys[0]).Run(), w.Ctl(ctx, "unseal", keys[1]).Run())

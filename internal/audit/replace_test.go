@@ -57,7 +57,7 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 		} else {
 			w.changeMembers(t, fresh, "replace", string(old))
 		}
-		must(t, w.Leave(old))
+		must(t, w.RemoveNode(old))
 		w.client = crypt.Must(w.Client())
 		w.healthy(t)
 		w.awaitTwoCopies(t, old)
@@ -107,7 +107,7 @@ func (w *world) changeMembers(t *testing.T, fresh dsv.NodeID, args ...string) {
 	if fresh == "" {
 		started <- nil
 	} else {
-		argument, start, err := w.Newcomer(fresh)
+		argument, start, err := w.PlanNodeWithStart(fresh)
 		must(t, err)
 		args = append(args, argument)
 		go func() { started <- start(t.Context()) }()
@@ -137,7 +137,7 @@ func exportedOnce(t *testing.T, file string, reads int) {
 	}
 }
 
-func TestARestoreIsTold(t *testing.T) {
+func TestARestoreIsReported(t *testing.T) {
 	long.Only(t)
 	w := start(t, cluster.Options{})
 	w.store(t, "app", 1)

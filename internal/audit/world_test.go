@@ -42,7 +42,7 @@ func must(t testing.TB, err error) {
 
 func eventually(t testing.TB, f func() error) {
 	t.Helper()
-	must(t, cluster.Within(ctx, 90*time.Second, f))
+	must(t, cluster.Retry(ctx, 90*time.Second, f))
 }
 
 func start(t testing.TB, o cluster.Options) *world {

@@ -111,7 +111,7 @@ func several(t *testing.T, bc commitlog.BrokerConfig, n int) *world {
 }
 
 func ctx(t *testing.T) context.Context {
-	c, cancel := context.WithTimeout(t.Context(), long.Patience)
+	c, cancel := context.WithTimeout(t.Context(), long.Timeout)
 	t.Cleanup(cancel)
 	return c
 }
@@ -224,7 +224,7 @@ func (n *node) stop() {
 // until waits for a condition over what was read, checked at every arrival.
 func (n *node) until(what string, cond func() bool) {
 	n.t.Helper()
-	limit := time.After(long.Patience)
+	limit := time.After(long.Timeout)
 	for {
 		n.mu.Lock()
 		ok := cond()

@@ -46,7 +46,7 @@ func TestPaused(t *testing.T) {
 	})
 	if os.Getenv("DSV_TEST_KAFKA") != "" {
 		w, pause, resume := pausable(t)
-		testPaused(t, w.start(), long.Choose(long.Patience, 100*time.Millisecond), pause, resume)
+		testPaused(t, w.start(), long.Choose(long.Timeout, 100*time.Millisecond), pause, resume)
 	}
 }
 

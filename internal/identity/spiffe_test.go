@@ -29,8 +29,8 @@ func TestWorkloadAPI(t *testing.T) {
 	t.Setenv(SocketVar, address)
 	old := mustCA(t, domain)
 	go func() {
-		a.Say(svids(t, old, [2]string{"operator", "alice"})...) // none for a node yet
-		a.Say(svids(t, old, [2]string{"operator", "alice"}, [2]string{"node", "n1"})...)
+		a.SetSVIDs(svids(t, old, [2]string{"operator", "alice"})...) // none for a node yet
+		a.SetSVIDs(svids(t, old, [2]string{"operator", "alice"}, [2]string{"node", "n1"})...)
 	}()
 	n1, err := FromWorkloadAPI(t.Context(), RoleNode, slog.New(slog.DiscardHandler))
 	if err != nil || n1.ID() != (ID{domain, domain, RoleNode, "n1"}) {
@@ -48,9 +48,9 @@ func TestWorkloadAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Say(svids(t, next, [2]string{"node", "n2"})...)                                          // somebody else's: refused
-	a.HangUp()                                                                                 // the process comes back
-	a.Say(svids(t, next.WithoutOthers(), [2]string{"node", "n2"}, [2]string{"node", "n1"})...) // in whatever order
+	a.SetSVIDs(svids(t, next, [2]string{"node", "n2"})...)                                          // somebody else's: refused
+	a.HangUp()                                                                                      // the process comes back
+	a.SetSVIDs(svids(t, next.WithoutOthers(), [2]string{"node", "n2"}, [2]string{"node", "n1"})...) // in whatever order
 	k2 := mustIdentity(t, next, RoleKeeper, "k2")
 	for end := time.Now().Add(10 * time.Second); !meet(k2); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -67,7 +67,7 @@ func TestWorkloadAPI(t *testing.T) {
 		if away {
 			a.HangUp()
 		} else {
-			a.Say(svids(t, next.WithoutOthers(), [2]string{"node", "n1"})...)
+			a.SetSVIDs(svids(t, next.WithoutOthers(), [2]string{"node", "n1"})...)
 		}
 		for end := time.Now().Add(10 * time.Second); n1.RejectsFiles() != away; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {

@@ -13,7 +13,7 @@ import (
 func behindATrim(c *core.Cluster, n *core.Node) {
 	n.Stop()
 	write(c, "K", "new", c.Nodes[0])
-	begins(c, c.OpenLog("tool", dsv.NewIncarnation()), c.Tick(0))
+	begins(c, c.OpenLog("tool", dsv.NewIncarnation()), c.AppendBarrier(0))
 	follow(c, n)
 }
 
@@ -21,7 +21,7 @@ func behindATrim(c *core.Cluster, n *core.Node) {
 func TestASnapshotIsInstalledWhileTheControlTopicLacksAConfig(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		away := c.Nodes[3]
-		c.Enforce(c.Config(), 0)
+		c.ActivateConfig(c.Config(), 0)
 		time.Sleep(5 * time.Second)
 		behindATrim(c, away)
 		away.Start()

@@ -36,10 +36,10 @@ func begins(c *core.Cluster, l *commitlog.Log, after int64) (at int64) {
 	c.T.Helper()
 	c.Eventually(5*time.Minute, func() (err error) {
 		for range 30 {
-			c.Tick(0)
+			c.AppendBarrier(0)
 		}
 		time.Sleep(time.Second)
-		if at, err = faults.Begin(ctx, l, 0); err == nil && at <= after {
+		if at, err = faults.FirstOffset(ctx, l, 0); err == nil && at <= after {
 			err = fmt.Errorf("the log begins at %d", at)
 		}
 		return err
@@ -63,7 +63,7 @@ func TestTrimmedLog(t *testing.T) {
 			t.Error("the state has one piece")
 		}
 		c.Broker.Fake().ShufflePartitionLeaders() // another leader epoch
-		c.Tick(commitlog.Control)                 // kfake knows where an epoch ends only once the next has a record
+		c.AppendBarrier(commitlog.Control)        // kfake knows where an epoch ends only once the next has a record
 		l := c.OpenLog("tool", dsv.NewIncarnation())
 		first := begins(c, l, 0)
 		write(c, "L", "between", a, b, wiped)
@@ -79,7 +79,7 @@ func TestTrimmedLog(t *testing.T) {
 			read(c, n, "new")
 		}
 		write(c, "K", "newer", away, a, b, wiped)
-		c.AllHold(core.Path("app", "K").NS, 4+300)
+		c.WaitShards(core.Path("app", "K").NS, 4+300)
 		for _, n := range c.Nodes[1:] {
 			sameSnapshot(c, a, n, 0)
 		}
@@ -219,7 +219,7 @@ func TestCheckpointAndRestart(t *testing.T) {
 		wiped.Stop()
 		wiped.Start()
 		wiped.Ready()
-		c.AllHold(core.Path("app", "K").NS, 1)
+		c.WaitShards(core.Path("app", "K").NS, 1)
 	})
 }
 
@@ -227,16 +227,16 @@ func TestCheckpointAndRestart(t *testing.T) {
 // was stopped on the way.
 func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true, KeepLog: 10 * time.Second})
+		c := core.New(t, core.Options{Nodes: 5, NonMembers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true, KeepLog: 10 * time.Second})
 		old, learner := c.Nodes[1], c.Nodes[4]
 		for i := range 20 {
 			write(c, fmt.Sprint("KEY-", i), "v", c.Nodes[:4]...)
 		}
-		next, _, err := c.Invite(learner).AssignLearners(old.ID, learner.ID)
+		next, _, err := c.ConfigWithMember(learner).AssignLearners(old.ID, learner.ID)
 		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		write(c, "K", "new", c.Nodes[:4]...)
-		begins(c, c.OpenLog("tool", dsv.NewIncarnation()), c.Tick(0))
+		begins(c, c.OpenLog("tool", dsv.NewIncarnation()), c.AppendBarrier(0))
 		learner.Reopen()
 		follow(c, learner)
 		for range 3 {
@@ -254,9 +254,9 @@ func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 		if n := learner.Rep.Inspector.Stats().Shards; n != 21 {
 			t.Errorf("it is whole with %d shards", n)
 		}
-		c.Enforce(c.Config().RemoveMember(old.ID), commitlog.Control, 0)
+		c.ActivateConfig(c.Config().RemoveMember(old.ID), commitlog.Control, 0)
 		old.Stop()
-		at := c.Tick(0)
+		at := c.AppendBarrier(0)
 		c.Nodes[3].Applied(0, at)
 		learner.Applied(0, at)
 		learner.Ready()
@@ -269,7 +269,7 @@ func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 // A log that has lost records, and has no snapshot in their place, is reported.
 func TestNoCheckpoint(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
-		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
+		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.AppendBarrier(0)))
 		st := badger.OpenMemory()
 		defer st.Close()
 		if behind, err := recovery.NeedsCheckpoint(ctx, st, logConfig(c)); behind || err == nil {
@@ -286,7 +286,7 @@ func TestCutLogIsRepaired(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		a := c.Nodes[0]
 		write(c, "K", "new", c.Nodes...)
-		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
+		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.AppendBarrier(0)))
 		c.Must(a.Log.Inspect(ctx))
 		if !a.Rep.Health.Has(health.LogTruncated) {
 			t.Error("it does not know that the log is cut")
@@ -333,7 +333,7 @@ func TestTrimmedLogRebuilt(t *testing.T) {
 				c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 			}
 			var err error
-			now, err = faults.Begin(ctx, m.Log, 0)
+			now, err = faults.FirstOffset(ctx, m.Log, 0)
 			c.Must(err)
 		}
 		wiped.Wipe()
@@ -357,9 +357,9 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 		behind[1].Stop()
 		c.Broker.Fake().ShufflePartitionLeaders() // another leader epoch
 		for range 9 {
-			c.Tick(0)
+			c.AppendBarrier(0)
 		}
-		at := c.Tick(0)
+		at := c.AppendBarrier(0)
 		a.Applied(0, at)
 		c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, at))
 		c.ResetLog(2) // the answer under way is lost
@@ -376,7 +376,7 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 				return err
 			})
 		}
-		if a.Tell(said...); a.Rep.Partitions.StopOf(0).Stopped() {
+		if a.ObserveInfo(said...); a.Rep.Partitions.StopOf(0).Stopped() {
 			t.Errorf("it has stopped: %s", a.Rep.Partitions.StopOf(0).Detail)
 		}
 	})

@@ -62,11 +62,11 @@ func TestClosedLog(t *testing.T) {
 		write(c, "K", "old", c.Nodes...)
 		off.Stop()
 		write(c, "K", "new", c.Nodes[:3]...)
-		c.Begin("app", core.Op{Kind: metapb.OpKind_UPDATE, Key: "K", Value: "under way"}).Stage(0, 1, 2)
+		c.Begin("app", core.Op{Kind: metapb.OpKind_UPDATE, Key: "K", Value: "under way"}).PrepareAt(0, 1, 2)
 
 		c.Must(closeLog(c, a))
 		c.Must(closeLog(c, c.Nodes[1]))
-		c.Tick(0)
+		c.AppendBarrier(0)
 		c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 		off.Start()
 		lost(c)

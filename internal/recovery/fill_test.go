@@ -24,7 +24,7 @@ func TestLateShardsNeedARightToWrite(t *testing.T) {
 		token, id := c.Grant("helper", auth.Undelete, "app")
 		write(c, "K", "true", c.Nodes...)
 		h := c.BeginAs(liar.ID, "app", core.Op{Kind: metapb.OpKind_CREATE, Key: "OTHER"})
-		h.All() // any earlier write through n5
+		h.PrepareAndCommit() // any earlier write through n5
 		time.Sleep(time.Second)
 		made := c.BeginAs(liar.ID, "app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "made up"})
 		st, row := copyOf(c, liar), new(metapb.VersionRow)
@@ -33,11 +33,11 @@ func TestLateShardsNeedARightToWrite(t *testing.T) {
 		})
 		rebuildFrom(c, st, c.Nodes...)
 		time.Sleep(time.Second)
-		c.Enforce(c.Config()) // only the epoch, for the hand
+		c.ActivateConfig(c.Config()) // only the epoch, for the hand
 		late := c.BeginAs(liar.ID, "app", core.Op{Kind: metapb.OpKind_UNDELETE, Key: "K"})
 		late.Tx, late.Caller = h.Tx, "token:"+id
 		for i, n := range c.Nodes {
-			q := late.StageRequest(i)
+			q := late.PrepareRequest(i)
 			q.Shards[0] = made.Shard(0, n.Rank(path.NS))
 			liar.Peers.Prepare(ctx, n.ID, q, peer.Proof{Caller: c.Signer(token)}, func(*metapb.Ack, error) {})
 		}

@@ -27,7 +27,7 @@ import (
 func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 	liar, q, turn := c.Nodes[4], c.Config().Q, make(chan struct{}, 1)
 	var asked atomic.Pointer[wire.RepairRequest]
-	liar.Sees.Set(func(kind byte, request []byte) {
+	liar.OnRequest.Set(func(kind byte, request []byte) {
 		if m := new(wire.RepairRequest); kind == 5 && proto.Unmarshal(request, m) == nil {
 			turn <- struct{}{}
 			time.AfterFunc(time.Millisecond, func() { <-turn })
@@ -69,7 +69,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 		c.Must(err)
 		return &wire.Part{State: uint32(state.ShardGood), Part: b}
 	}
-	liar.Lie.Set(func(kind byte, answer []byte) []byte {
+	liar.AlterResponse.Set(func(kind byte, answer []byte) []byte {
 		if kind != 5 {
 			return answer
 		}
@@ -89,7 +89,7 @@ func TestRepairForgesNoValue(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true})
 		path := core.Path("app", "K")
 		h := c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "old"})
-		h.All()
+		h.PrepareAndCommit()
 		time.Sleep(time.Second)
 		write(c, "K", "true", c.Nodes...)
 		time.Sleep(time.Second)

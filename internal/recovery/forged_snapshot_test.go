@@ -149,7 +149,7 @@ func storeOfAnother(t *testing.T, late int) {
 		claim(c, st, 1, 4, c.Nodes[0].Rep.Identity.ID())
 		claim(c, st, 2, 4, c.Nodes[1].Rep.Identity.ID())
 		var proofs sync.Map // by namespace
-		liar.Sees.Set(func(kind byte, request []byte) {
+		liar.OnRequest.Set(func(kind byte, request []byte) {
 			if m := new(wire.Fetch); kind == 3 && proto.Unmarshal(request, m) == nil {
 				proofs.Store(m.Namespace, m.Proof)
 			}

@@ -53,7 +53,7 @@ func TestBackupForDismissedAdmin(t *testing.T) {
 	c.CutLog(0)
 	c.RevokeToken(admin.ID)
 	newest := n.Rep.Partitions.Tokens().Revision() + 1
-	n.Tell(&wire.Info{Settings: newest}, &wire.Info{Settings: newest})
+	n.ObserveInfo(&wire.Info{Settings: newest}, &wire.Info{Settings: newest})
 	time.Sleep(5 * time.Second)
 	if backup() == nil {
 		t.Error("he got one")
@@ -200,15 +200,15 @@ func TestTrimmingIgnoresTheBrokersClock(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const keep = time.Minute
 			c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, KeepLog: keep})
-			c.Broker.Jump(jump)
+			c.Broker.AdvanceClock(jump)
 			began := time.Now()
 			for range 100 {
-				c.Tick(0)
+				c.AppendBarrier(0)
 			}
 			l := c.OpenLog("tool", dsv.NewIncarnation())
 			c.Eventually(10*keep, func() error {
 				time.Sleep(time.Second)
-				if at, err := faults.Begin(ctx, l, 0); err != nil || at == 0 {
+				if at, err := faults.FirstOffset(ctx, l, 0); err != nil || at == 0 {
 					return fmt.Errorf("after a jump of %v the log begins at %d: %v", jump, at, err)
 				}
 				return nil
@@ -244,7 +244,7 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 	c.Must(backup(func(conn *tls.Conn) { recovery.Serve(conn, func() {}, s, slog.New(slog.DiscardHandler)) }, old))
 	replay := func(member dsv.Secret) error {
 		return backup(func(conn *tls.Conn) {
-			if _, err := cluster.Pose(conn, id, member); err == nil {
+			if _, err := cluster.ImpersonateNode(conn, id, member); err == nil {
 				_, _ = conn.Write(old.Bytes())
 			}
 		}, new(bytes.Buffer))

@@ -23,14 +23,14 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 		five(t, func(c *core.Cluster) {
 			n := c.Nodes[0]
 			write(c, "K", "v", c.Nodes...)
-			c.Hear(3)
+			c.ExchangeInfo(3)
 			if slow {
 				c.DelayLog(0, 200*time.Millisecond)
 			} else {
 				c.NoPulls.Store(true)
 				c.CutLog(0)
 			}
-			last := c.Tick(0)
+			last := c.AppendBarrier(0)
 			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.ProbeFresh}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
@@ -48,7 +48,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 	five(t, func(c *core.Cluster) {
 		n := c.Nodes[0]
 		write(c, "A", "v", c.Nodes...)
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		c.CutLog(0)
 		for i := 1; i < 5; i++ {
 			c.Cut(0, i)
@@ -59,7 +59,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Nodes[4].Stop()
 		c.Heal(0, 1)
 		c.Heal(0, 2)
-		c.Hear(60)
+		c.ExchangeInfo(60)
 		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Freshness.Current, IsFresh: n.Rep.Freshness.ProbeFresh}, Host: core.Follows(true),
 			ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
@@ -76,7 +76,7 @@ func TestBackupBeforeTheCheck(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		n := c.Nodes[0]
 		for _, whole := range []bool{false, true} {
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: !whole}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotInSync: !whole}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

@@ -29,7 +29,7 @@ func checkpointRow(n *core.Node) (row *metapb.CheckpointRow) {
 // One late CONFIRM of an older MARK must not hide the snapshot that members write after a change of members.
 func TestALateConfirmHidesNoSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, KeepLog: 168 * time.Hour})
+		c := core.New(t, core.Options{Nodes: 6, NonMembers: 1, Repair: true, KeepLog: 168 * time.Hour})
 		n1, n2, n4, h, n6 := c.Nodes[0], c.Nodes[1], c.Nodes[3], c.Nodes[4], c.Nodes[5]
 		write(c, "K", "v", c.Nodes[:5]...)
 		time.Sleep(2 * time.Second)
@@ -45,9 +45,9 @@ func TestALateConfirmHidesNoSnapshot(t *testing.T) {
 		c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, a)) // as the nodes do after log.keep
 		time.Sleep(5 * time.Second)
 		n2.Stop() // dies: member replace n2 n6 --gone
-		next, _, err := c.Invite(n6).AssignLearners(n2.ID, n6.ID)
+		next, _, err := c.ConfigWithMember(n6).AssignLearners(n2.ID, n6.ID)
 		c.Must(err)
-		c.Enforce(next.RemoveMember(n2.ID), commitlog.Control, 0)
+		c.ActivateConfig(next.RemoveMember(n2.ID), commitlog.Control, 0)
 		n4.Stop()
 		h.Stop()
 		m0 := c.Append(0, h.Mark(0, checkpointRow(n1).GetMark()))
@@ -105,8 +105,8 @@ func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.Stop()
 			}
-			c.Tick(0)
-			offset := c.Tick(0)
+			c.AppendBarrier(0)
+			offset := c.AppendBarrier(0)
 			for _, member := range c.Nodes[:3] {
 				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: member.Confirm(0, offset, sum)}})
 			}

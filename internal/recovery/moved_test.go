@@ -20,14 +20,14 @@ func TestABackupWaitsForTheCopyOfAMovedSecret(t *testing.T) {
 		n := c.Nodes[0]
 		from := meta.PartitionOf(core.Path("app", "K").NS, 2)
 		to := 1 - from
-		copied := &metapb.Copy{Namespace: "new", Key: "K", Offset: c.Tick(to) + 20}
+		copied := &metapb.Copy{Namespace: "new", Key: "K", Offset: c.AppendBarrier(to) + 20}
 		for meta.PartitionOf(core.Path(copied.Namespace, "K").NS, 2) != to {
 			copied.Namespace += "a"
 		}
-		created := c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).All()
+		created := c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).PrepareAndCommit()
 		n.Applied(from, created)
 		moved := &metapb.OpOptions{IfUnchangedSince: &created, MovedTo: copied}
-		n.Applied(from, c.Begin("app", core.Op{Kind: metapb.OpKind_PURGE, Key: "K", Options: moved}).All())
+		n.Applied(from, c.Begin("app", core.Op{Kind: metapb.OpKind_PURGE, Key: "K", Options: moved}).PrepareAndCommit())
 
 		source := sourceOf(n.Store, c.Config())
 		source.Backup.Member = n.Config().MemberKey
@@ -49,7 +49,7 @@ func TestABackupWaitsForTheCopyOfAMovedSecret(t *testing.T) {
 			t.Errorf("a backup that has waited in vain covers %+v, and should tell that it lacks %d", got, copied.Offset)
 		}
 		got := backUpWhile(func() {
-			for c.Tick(to) < copied.Offset {
+			for c.AppendBarrier(to) < copied.Offset {
 			}
 		})
 		if got.Offset < copied.Offset {

@@ -86,7 +86,7 @@ func TestReplacedKeysInASnapshot(t *testing.T) {
 			c.Nodes[i+1].Stop()
 			next.MemberKeys[i+1] = s.ID[:]
 		}
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		for i, s := range fresh {
 			c.Nodes[i+1].Key = s.Sign
 			c.Nodes[i+1].Start()
@@ -125,7 +125,7 @@ func TestReplacedOperatorInASnapshot(t *testing.T) {
 		path, fake, first, compromised := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config(), c.Operator
 		next, fresh := first, core.NewStore()
 		next.Operators = [][]byte{fresh.ID[:]}
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		c.Operator = fresh.Sign
 		time.Sleep(time.Second)
 		_, err := c.Nodes[0].Put(path, "written after the key was replaced")

@@ -54,10 +54,10 @@ func restore(c *core.Cluster, copies []store.Store, early *metapb.Record) {
 func TestOldCommitInARestoredLog(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		write(c, "K", "v", c.Nodes...)
-		c.AllHold(core.Path("app", "K").NS, 1)
+		c.WaitShards(core.Path("app", "K").NS, 1)
 		copies := backUp(c)
 		destroy := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true})
-		c.Nodes[0].Applied(0, destroy.All())
+		c.Nodes[0].Applied(0, destroy.PrepareAndCommit())
 		restore(c, copies, destroy.CommitRecord())
 		read(c, c.Nodes[0], "v")
 	})

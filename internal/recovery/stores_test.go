@@ -56,7 +56,7 @@ func TestNewKeyRetiresTheStore(t *testing.T) {
 		compromised, binding := c.Nodes[4].Rep, make([]byte, 32)
 		next, fresh := c.Config(), core.NewStore().ID
 		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		time.Sleep(time.Second)
 		if err := c.Nodes[0].Rep.Identity.Admit("n5", binding, compromised.Identity.Hello(binding).Stores); err == nil || compromised.Lifecycle.Err() == nil {
 			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, compromised.Lifecycle.Err())
@@ -74,7 +74,7 @@ func TestRebuildWithOneOff(t *testing.T) {
 		for _, i := range []int{4, 1, 2} {
 			c.Nodes[i].Stop()
 		}
-		c.Tick(0)
+		c.AppendBarrier(0)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -121,7 +121,7 @@ func TestHelpHasALimit(t *testing.T) {
 // A learner finds too few helpers while two disks are filled. It tries again soon, not a day later.
 func TestLearnerTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Nodes: 6, Strangers: 1})
+		c := core.New(t, core.Options{Nodes: 6, NonMembers: 1})
 		write(c, "K", "v", c.Nodes[:5]...)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes[3:5] {
@@ -130,9 +130,9 @@ func TestLearnerTriesAgain(t *testing.T) {
 			n.Ready()
 		}
 		learner := c.Nodes[5]
-		next, _, err := c.Invite(learner).AssignLearners("n1", learner.ID)
+		next, _, err := c.ConfigWithMember(learner).AssignLearners("n1", learner.ID)
 		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		learner.Start()
 		learner.Ready()
 		learner.Repair.Start()
@@ -192,7 +192,7 @@ func TestNoStaleBackup(t *testing.T) {
 		for i := range c.Nodes {
 			c.CutLog(i)
 		}
-		c.Hear(15)
+		c.ExchangeInfo(15)
 		if stale, good := backup(c.Nodes[0]), backup(c.Nodes[1]); stale == nil || good != nil {
 			t.Errorf("the node that lags says %v, and another one %v", stale, good)
 		}

@@ -47,7 +47,7 @@ func BenchmarkObserveHealthy(b *testing.B) {
 	c := core.New(b, core.Options{})
 	putAll(c, []string{"K"}, "v")
 	settle(c)
-	c.Hear(1)
+	c.ExchangeInfo(1)
 	v, _ := c.Newest(0, path("K"))
 	states := map[int]state.ShardState{0: state.ShardGood, 1: state.ShardGood, 2: state.ShardGood}
 	b.ReportAllocs()

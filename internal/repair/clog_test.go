@@ -23,15 +23,15 @@ func TestRepairsForReadsFillNoLink(t *testing.T) {
 		put(t, c.Nodes[1], "A", "v")
 		box, _ := c.Grant("box", auth.Read, "box")
 		hostile := c.Nodes[0]
-		hostile.Sees.Set(func(kind byte, request []byte) {
+		hostile.OnRequest.Set(func(kind byte, request []byte) {
 			if kind == help || kind == fetch && bytes.Contains(request, []byte("\x03app")) {
 				time.Sleep(5 * time.Second)
 			}
 		})
 		for key, drop := range map[string][]int{"X": {1, 2}, "Y": {3, 4}} {
-			h := c.BeginAs(hostile.ID, "box", core.Op{Kind: metapb.OpKind_CREATE, Key: key, Value: "z"}).Stage(0, 1, 2, 3, 4)
-			c.Must(h.Revoke(drop[0]))
-			c.Must(h.Revoke(drop[1]))
+			h := c.BeginAs(hostile.ID, "box", core.Op{Kind: metapb.OpKind_CREATE, Key: key, Value: "z"}).PrepareAt(0, 1, 2, 3, 4)
+			c.Must(h.Abort(drop[0]))
+			c.Must(h.Abort(drop[1]))
 			h.Commit()
 		}
 		time.Sleep(10 * time.Second)

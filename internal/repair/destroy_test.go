@@ -13,12 +13,12 @@ import (
 func TestADestroyMustNameTheLastVersion(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[1], "K", "old")
-		stage := func(unbounded bool) error {
-			_, err := c.Nodes[1].Rep.Shards.Prepare(ctx, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true, Unbounded: unbounded}).StageRequest(1))
+		prepare := func(unbounded bool) error {
+			_, err := c.Nodes[1].Rep.Shards.Prepare(ctx, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true, Unbounded: unbounded}).PrepareRequest(1))
 			return err
 		}
-		c.Must(stage(false))
-		if err := stage(true); dsv.KindOf(err) != dsv.KindInvalid {
+		c.Must(prepare(false))
+		if err := prepare(true); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("the holder says %v", err)
 		}
 	})

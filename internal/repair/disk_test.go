@@ -58,7 +58,7 @@ func TestNewDisk(t *testing.T) {
 
 // A new disk that took its snapshot from a rebuilt log, or from a backup, has no list of its missing shards. Until all
 // shards are checked, it does not count as filled.
-func TestNewDiskWithAState(t *testing.T) {
+func TestNewDiskWithASnapshot(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		for i := range 20 {
 			put(t, c.Nodes[0], fmt.Sprint("K", i), "v")
@@ -106,8 +106,8 @@ func TestNewDiskWhileOthersAreAway(t *testing.T) {
 			}
 			return nil
 		})
-		if holes := fresh.Rep.Inspector.Stats().Missing; holes != 1 || fresh.Rep.Freshness.InSync() {
-			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Freshness.InSync())
+		if missing := fresh.Rep.Inspector.Stats().Missing; missing != 1 || fresh.Rep.Freshness.InSync() {
+			t.Errorf("%d holes, whole: %v", missing, fresh.Rep.Freshness.InSync())
 		}
 		c.Nodes[3].Start()
 		all(t, c, 2)

@@ -12,7 +12,7 @@ import (
 
 // Kafka reports too old an offset for a node's barrier record. The barrier must not pass, or a strict read would be
 // stale.
-func TestABarrierKnowsItsOwnTick(t *testing.T) {
+func TestABarrierKnowsItsOwnRecord(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")
@@ -22,7 +22,7 @@ func TestABarrierKnowsItsOwnTick(t *testing.T) {
 		defer other.Wait() // The barrier may fail before that record is acknowledged.
 		other.Go(func() {
 			time.Sleep(100 * time.Millisecond)
-			c.Tick(0)
+			c.AppendBarrier(0)
 		})
 		if at, err := n.Rep.Appender.Barrier(ctx, 0); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("it passes at %v: %v", at, err)

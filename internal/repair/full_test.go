@@ -21,12 +21,12 @@ func TestHolderWithoutRoom(t *testing.T) {
 			put(t, n, fmt.Sprint("K", i), "v")
 		}
 		settle(c)
-		before := done(c)
+		before := repairCount(c)
 		time.Sleep(20 * time.Minute)
-		asked := c.Asked.Load()
+		asked := c.PeerRequests.Load()
 		time.Sleep(20 * time.Minute)
-		if n := c.Asked.Load() - asked; n > 10 || done(c) != before {
-			t.Errorf("%d questions between nodes, %d shards made again", n, done(c)-before)
+		if n := c.PeerRequests.Load() - asked; n > 10 || repairCount(c) != before {
+			t.Errorf("%d questions between nodes, %d shards made again", n, repairCount(c)-before)
 		}
 		disk.Low.Store(false)
 		time.Sleep(5 * time.Second)

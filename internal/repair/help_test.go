@@ -64,12 +64,12 @@ func change(c *core.Cluster, i int, f func(store.Txn) error) {
 
 // settle lets the time pass in which a shard may still be on its way.
 func settle(c *core.Cluster) {
-	c.Settled(time.Minute)
+	c.WaitSettled(time.Minute)
 	time.Sleep(3 * time.Second)
 }
 
 // repairCount returns how many shards all nodes have repaired.
-func done(c *core.Cluster) (n int64) {
+func repairCount(c *core.Cluster) (n int64) {
 	for _, x := range c.Nodes {
 		n += x.Repair.Done.Load()
 	}
@@ -92,7 +92,7 @@ func shards(c *core.Cluster, key string, version uint64) (out [][]byte) {
 }
 
 // awaitRepaired waits until the shards of a first version are what they were.
-func again(c *core.Cluster, key string, before [][]byte) {
+func awaitRepaired(c *core.Cluster, key string, before [][]byte) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
 		if d := cmp.Diff(before, shards(c, key, 1)); d != "" {

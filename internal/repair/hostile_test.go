@@ -61,7 +61,7 @@ func TestShardsOfAnotherSplit(t *testing.T) {
 		h.Alter(0, func(_ int, b []byte) { b[1+dsv.ShareSetSize+2]++ }) // n
 		stored := 0
 		for i := range c.Nodes {
-			if h.TryStage(i) == nil {
+			if h.TryPrepareAt(i) == nil {
 				stored++
 			}
 		}
@@ -82,7 +82,7 @@ func TestShardsOfAnotherSplit(t *testing.T) {
 
 // Whoever may write can leave one node with missing shards for good, by sending it shards that belong to no value. The
 // node names each such version, and has all its shards again once those are destroyed.
-func TestHolesThatStay(t *testing.T) {
+func TestShardsThatStayMissing(t *testing.T) {
 	var log bytes.Buffer
 	bubble(t, core.Options{Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		victim, keys := c.Nodes[4], []string{"A", "B"}
@@ -93,7 +93,7 @@ func TestHolesThatStay(t *testing.T) {
 					b[len(b)-1] ^= 1
 				}
 			})
-			h.Stage(0, 1, 2, 3).Commit()
+			h.PrepareAt(0, 1, 2, 3).Commit()
 		}
 		settle(c)
 		time.Sleep(time.Minute)
@@ -130,7 +130,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
 		var calls atomic.Int64
-		c.Nodes[asked(c, 3)[2]].Lie.Set(func(kind byte, answer []byte) []byte {
+		c.Nodes[asked(c, 3)[2]].AlterResponse.Set(func(kind byte, answer []byte) []byte {
 			m := new(wire.RepairResponse)
 			if kind != 5 || proto.Unmarshal(answer, m) != nil {
 				return answer

@@ -22,7 +22,7 @@ func TestANodeIsReplaced(t *testing.T) {
 }
 
 func replaced(t *testing.T, late bool) {
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 3, Repair: true}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 3, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		var written []dsv.Path
 		write := func(n int) {
 			t.Helper()
@@ -42,11 +42,11 @@ func replaced(t *testing.T, late bool) {
 				t.Errorf("a stranger is ready: %v", err)
 			}
 		}
-		next, heirs, err := c.Invite(fresh).AssignLearners(old.ID, fresh.ID)
-		if c.Must(err); heirs[fresh.ID] != 3 {
-			t.Fatalf("heirs %v", heirs)
+		next, learners, err := c.ConfigWithMember(fresh).AssignLearners(old.ID, fresh.ID)
+		if c.Must(err); learners[fresh.ID] != 3 {
+			t.Fatalf("heirs %v", learners)
 		}
-		c.Enforce(next, commitlog.Control) // the tool ends here
+		c.ActivateConfig(next, commitlog.Control) // the tool ends here
 		write(50)
 		if late {
 			time.Sleep(10 * time.Second) // until the nodes have given all partitions the new CONFIG
@@ -65,11 +65,11 @@ func replaced(t *testing.T, late bool) {
 			n.Ready()
 		}
 		write(10)
-		c.Settled(time.Second) // A write returns before each holder has applied its commit.
+		c.WaitSettled(time.Second) // A write returns before each holder has applied its commit.
 		if n := fresh.Rep.Inspector.Stats(); n.Shards != 110 || n.Missing > 0 {
 			t.Errorf("the heir did not get the newest shards: %+v", n)
 		}
-		c.Enforce(c.Config().RemoveMember(old.ID), commitlog.Control)
+		c.ActivateConfig(c.Config().RemoveMember(old.ID), commitlog.Control)
 		select {
 		case <-old.Rep.Lifecycle.Failed():
 		case <-time.After(time.Minute):
@@ -104,15 +104,15 @@ func replaced(t *testing.T, late bool) {
 }
 
 // A learner that is off keeps nobody from writing, even after a holder has lost its disk.
-func TestAnHeirIsOff(t *testing.T) {
-	bubble(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
-		wiped, heir := c.Nodes[0], c.Nodes[4]
-		next, _, err := c.Invite(heir).AssignLearners(c.Nodes[1].ID, heir.ID)
+func TestALearnerIsOff(t *testing.T) {
+	bubble(t, core.Options{Nodes: 5, NonMembers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		wiped, learner := c.Nodes[0], c.Nodes[4]
+		next, _, err := c.ConfigWithMember(learner).AssignLearners(c.Nodes[1].ID, learner.ID)
 		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
-		heir.Start()
-		heir.Ready()
-		heir.Stop()
+		c.ActivateConfig(next, commitlog.Control, 0)
+		learner.Start()
+		learner.Ready()
+		learner.Stop()
 		wiped.Wipe()
 		wiped.Start()
 		wiped.Ready()

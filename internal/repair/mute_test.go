@@ -22,8 +22,8 @@ import (
 func dropFetches(n *core.Node) {
 	f := reflect.ValueOf(n.Pool).Elem().FieldByName("cfg").FieldByName("MaxInFlight")
 	*(*int)(unsafe.Pointer(f.UnsafeAddr())) = 1 << 30
-	n.Refuse.Set(fmt.Errorf("not on the goroutine that reads"))
-	n.Sees.Set(func(kind byte, _ []byte) {
+	n.FetchError.Set(fmt.Errorf("not on the goroutine that reads"))
+	n.OnRequest.Set(func(kind byte, _ []byte) {
 		if kind == fetchKind && !bytes.Contains(debug.Stack(), []byte("serveNow")) {
 			runtime.Goexit()
 		}

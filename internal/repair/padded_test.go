@@ -16,7 +16,7 @@ func TestAFalsePaddedSizeIsRefused(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		h := c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "A", Value: "v"})
-		q, m := h.StageRequest(1), h.Prepare().Msg
+		q, m := h.PrepareRequest(1), h.Prepare().Msg
 		m.Ops[0].PaddedSize++
 		b, _ := proto.Marshal(m)
 		q.Prepare = meta.ReadPrepare(b)

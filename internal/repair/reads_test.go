@@ -159,7 +159,7 @@ func held(c *core.Cluster, n *core.Node, keys []string, version uint64) (count i
 func countRequests(c *core.Cluster, delay time.Duration) *atomic.Int64 {
 	count := new(atomic.Int64)
 	for _, n := range c.Nodes {
-		n.Sees.Set(func(kind byte, _ []byte) {
+		n.OnRequest.Set(func(kind byte, _ []byte) {
 			if kind == kindRepair {
 				count.Add(1)
 				time.Sleep(delay)
@@ -175,11 +175,11 @@ func TestEveryLatestReadRepairs(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
 		cases := everyRead(c)
 		requests := countRequests(c, 0)
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		for _, r := range cases {
 			r.read(0)
 		}
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		if n := requests.Load(); n != 0 {
 			t.Fatalf("a healthy cluster has sent %d repair requests", n)
 		}
@@ -189,15 +189,15 @@ func TestEveryLatestReadRepairs(t *testing.T) {
 			loseKnowingly(c, victim, r.keys, 1)
 			loseKnowingly(c, victim, r.keys, 2)
 		}
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		for _, r := range cases {
 			r.read(1)
 			_, err := r.gateway.Gateway.Secrets.Head(ctx, r.gateway.Session(), path(r.keys[0]), dsv.ReadOptions{})
 			c.Must(err)
 		}
-		c.Hear(1)
-		if requests.Load() != 0 || done(c) != 0 {
-			t.Fatalf("reads of old versions and of metadata have caused %d requests and %d repairs", requests.Load(), done(c))
+		c.ExchangeInfo(1)
+		if requests.Load() != 0 || repairCount(c) != 0 {
+			t.Fatalf("reads of old versions and of metadata have caused %d requests and %d repairs", requests.Load(), repairCount(c))
 		}
 
 		for _, r := range cases {
@@ -238,10 +238,10 @@ func TestAReadRepairsOnlyLowShards(t *testing.T) {
 		settle(c)
 		for i, want := range []int64{0, 0, 3} {
 			loseKnowingly(c, i+1, []string{"K"}, 1)
-			c.Hear(1)
+			c.ExchangeInfo(1)
 			get(t, c.Nodes[0], "K", "v", 1)
 			time.Sleep(time.Second)
-			if n := done(c); n != want {
+			if n := repairCount(c); n != want {
 				t.Errorf("%d repairs after %d losses, want %d", n, i+1, want)
 			}
 		}

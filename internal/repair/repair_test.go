@@ -38,13 +38,13 @@ func TestReadRepair(t *testing.T) {
 					change(c, i, func(tx store.Txn) error { return spoil(tx, versionSet(c, "K", 1).AppendBinary([]byte("rs"))) })
 				}
 				get(t, c.Nodes[0], "K", "v", 1)
-				if done(c) == 0 {
+				if repairCount(c) == 0 {
 					t.Error("the read did not wait")
 				}
 				all(t, c, 1)
-				again(c, "K", before)
+				awaitRepaired(c, "K", before)
 				settle(c) // A repair is counted after its shard is stored.
-				if n := done(c); n != 2 {
+				if n := repairCount(c); n != 2 {
 					t.Errorf("%d shards were made again, not 2", n)
 				}
 				if now := c.Nodes[0].Rep.Partitions.Applied(0); now != at {
@@ -101,7 +101,7 @@ func TestWrongShardIsRepaired(t *testing.T) {
 		c.Must(n.Rep.Shards.StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
 		lose(c, v.ShareSet, asked(c, 2)[1])
 		get(t, c.Nodes[0], "K", "v", 1)
-		again(c, "K", before)
+		awaitRepaired(c, "K", before)
 	})
 }
 
@@ -122,7 +122,7 @@ func TestNoReasonToRepair(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second)
-		if n := done(c); n != 0 {
+		if n := repairCount(c); n != 0 {
 			t.Errorf("%d repairs after reads of an old version", n)
 		}
 	})
@@ -131,7 +131,7 @@ func TestNoReasonToRepair(t *testing.T) {
 			put(t, c.Nodes[i%5], fmt.Sprint("K", i), "v")
 		}
 		settle(c)
-		late, records := done(c), c.Nodes[0].Rep.Partitions.Applied(0)
+		late, records := repairCount(c), c.Nodes[0].Rep.Partitions.Applied(0)
 		ask := func(nodes int) {
 			var wg sync.WaitGroup
 			for w := range 8 {
@@ -225,9 +225,9 @@ func TestWhatIsLostForGood(t *testing.T) {
 		if n := c.Nodes[0].Repair.Unreadable(); n != 1 {
 			t.Errorf("%d versions count as unreadable", n)
 		}
-		asked := c.Asked.Load()
+		asked := c.PeerRequests.Load()
 		time.Sleep(10 * time.Minute)
-		if n := c.Asked.Load() - asked; n > 10 {
+		if n := c.PeerRequests.Load() - asked; n > 10 {
 			t.Errorf("%d questions in ten minutes", n)
 		}
 		get(t, c.Nodes[0], "B", "v", 1)
@@ -237,9 +237,9 @@ func TestWhatIsLostForGood(t *testing.T) {
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
 		c.Must(c.Nodes[1].Rep.Shards.StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
-			holes, _, err := n.Rep.Shards.Missing(0, nil, 10)
+			missing, _, err := n.Rep.Shards.Missing(0, nil, 10)
 			c.Must(err)
-			for _, h := range holes {
+			for _, h := range missing {
 				if wait := time.Until(h.Due); wait < 23*time.Hour || wait > 24*time.Hour {
 					t.Errorf("%s asks again in %v", n.ID, wait)
 				}
@@ -263,7 +263,7 @@ func TestLyingHelper(t *testing.T) {
 			put(t, c.Nodes[0], "K", "v")
 			settle(c)
 			liar = asked(c, 4)[at]
-			c.Nodes[liar].Lie.Set(func(kind byte, answer []byte) []byte {
+			c.Nodes[liar].AlterResponse.Set(func(kind byte, answer []byte) []byte {
 				if kind != 5 { // Help
 					return answer
 				}
@@ -307,7 +307,7 @@ func TestSilentHelper(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
-		c.Nodes[asked(c, 2)[1]].Lie.Set(func(kind byte, answer []byte) []byte {
+		c.Nodes[asked(c, 2)[1]].AlterResponse.Set(func(kind byte, answer []byte) []byte {
 			if kind == 5 { // Help
 				time.Sleep(time.Minute)
 			}

@@ -14,14 +14,14 @@ import (
 func TestAHolderIsRepairingWhileAShardIsDue(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
-		expect := func(when string, holes int64, repairing bool) {
+		expect := func(when string, missing int64, repairing bool) {
 			t.Helper()
-			if info := n.Rep.Inspector.Info(); info.MissingShards != holes || info.Repairing != repairing {
+			if info := n.Rep.Inspector.Info(); info.MissingShards != missing || info.Repairing != repairing {
 				t.Errorf("%s: %d holes, repairing %v", when, info.MissingShards, info.Repairing)
 			}
 		}
 		miss := func(key string) {
-			n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: key, Value: "v"}).Stage(0, 1, 2, 3).Commit())
+			n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: key, Value: "v"}).PrepareAt(0, 1, 2, 3).Commit())
 		}
 		settle(c)
 		miss("A")
@@ -53,7 +53,7 @@ func claimRepairing(c *core.Cluster) {
 		info.Repairing = true
 		info.InSync = false
 	})
-	c.Hear(1)
+	c.ExchangeInfo(1)
 }
 
 func TestAFalseReportDelaysNoRead(t *testing.T) {
@@ -104,13 +104,13 @@ func TestAShardThatAllAskForIsRepairedOnce(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
 		loseKnowingly(c, 4, []string{"K"}, 1)
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		delayHelp(c)
 		for _, n := range c.Nodes {
 			get(t, n, "K", "v", 1)
 		}
 		settle(c)
-		if n := done(c); n != 1 {
+		if n := repairCount(c); n != 1 {
 			t.Errorf("%d repairs", n)
 		}
 	})

@@ -47,7 +47,7 @@ func TestABatchWaitsOnce(t *testing.T) {
 // delayHelp makes each repair take a second.
 func delayHelp(c *core.Cluster) {
 	for _, n := range c.Nodes {
-		n.Sees.Set(func(kind byte, _ []byte) {
+		n.OnRequest.Set(func(kind byte, _ []byte) {
 			if kind == kindHelp {
 				time.Sleep(time.Second)
 			}

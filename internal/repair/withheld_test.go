@@ -15,7 +15,7 @@ import (
 )
 
 // The kinds of messages between nodes.
-const stageKind, fetchKind, helpKind = 1, 3, 5
+const prepareKind, fetchKind, helpKind = 1, 3, 5
 
 // A hostile node claims that a token was created, and withholds its log record. A revocation at another node still
 // takes effect.
@@ -52,8 +52,8 @@ func TestWithheldAcknowledgements(t *testing.T) {
 		}
 		end := make(chan struct{})
 		defer close(end)
-		c.Nodes[4].Lie.Set(func(kind byte, b []byte) []byte {
-			if kind == stageKind {
+		c.Nodes[4].AlterResponse.Set(func(kind byte, b []byte) []byte {
+			if kind == prepareKind {
 				<-end
 			}
 			return b
@@ -89,7 +89,7 @@ func TestSlowHelpers(t *testing.T) {
 			}
 			settle(c)
 			for _, i := range x.slow {
-				c.Nodes[i].Lie.Set(func(kind byte, b []byte) []byte {
+				c.Nodes[i].AlterResponse.Set(func(kind byte, b []byte) []byte {
 					if kind == helpKind {
 						return x.answer(b)
 					}
@@ -110,7 +110,7 @@ func TestSlowHelpers(t *testing.T) {
 
 // Whoever has compromised a node has the statements that callers made for its store. They give no access once that
 // store is gone.
-func TestStatementsEndWithTheirStore(t *testing.T) {
+func TestStatementsExpireWithTheirStore(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		s, n := c.Signer(c.Token), c.Nodes[1]

@@ -67,5 +67,5 @@ func TestImportHistory(t *testing.T) {
 	keep := &dsv.MetadataChange{LimitsChange: dsv.LimitsChange{MaxVersions: new(int64(3))}}
 	_, err = c.Put(ctx, p, dsv.SecretOf([]byte("x")), &client.WriteOptions{Metadata: keep})
 	want("a put afterwards", err, "")
-	cluster.AllHold(p.NS, 3)
+	cluster.WaitShards(p.NS, 3)
 }

@@ -230,7 +230,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	for i := range closedCleanly {
 		must(t, old.Node(i).Stop())
 	}
-	must(t, old.Off())
+	must(t, old.PowerOff())
 	for i := range old.Nodes() {
 		_, err := os.Stat(filepath.Join(old.DataDir(i), "store", "CLEAN"))
 		if !old.onDriver(i) && (err == nil) != (i < closedCleanly) {
@@ -245,7 +245,7 @@ func (old *oldCluster) upgrade(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	must(t, old.On(ctx))
+	must(t, old.PowerOn(ctx))
 	for _, name := range custodians {
 		eventually(t, func() error {
 			_, err := s.ctl(t, bin, "", "unseal", old.Layout().CustodianKey(name))

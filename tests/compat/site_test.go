@@ -124,7 +124,7 @@ func request(t *testing.T, c *cluster.Cluster, method, url, body string) (int, s
 // eventually fails the test unless condition returns nil within limit.
 func eventually(t *testing.T, condition func() error) {
 	t.Helper()
-	must(t, cluster.Within(t.Context(), limit, condition))
+	must(t, cluster.Retry(t.Context(), limit, condition))
 }
 
 // startCluster starts separate processes, which end with the test.

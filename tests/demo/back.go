@@ -25,7 +25,7 @@ func (d *demo) restart(ctx context.Context) error {
 			return err
 		}
 	}
-	return cluster.Within(ctx, 10*time.Second, func() error {
+	return cluster.Retry(ctx, 10*time.Second, func() error {
 		s, err := d.cl.Status(ctx)
 		if err == nil && s.Reachable != d.c.Nodes() {
 			err = fmt.Errorf("%d nodes answer: %s", s.Reachable, strings.Join(s.Why, "; "))
@@ -51,7 +51,7 @@ func (d *demo) member(ctx context.Context, id dsv.NodeID) (dsv.MemberStatus, err
 // version may still hold the shard before it.
 func (d *demo) steady(ctx context.Context, id dsv.NodeID) (m dsv.MemberStatus, err error) {
 	var last int64 = -1
-	err = cluster.Within(ctx, 20*time.Second, func() error {
+	err = cluster.Retry(ctx, 20*time.Second, func() error {
 		if m, err = d.member(ctx, id); err != nil {
 			return err
 		}
@@ -85,7 +85,7 @@ func (d *demo) wipe(ctx context.Context) error {
 		return err
 	}
 	var full dsv.MemberStatus
-	err = cluster.Within(ctx, 30*time.Second, func() (err error) {
+	err = cluster.Retry(ctx, 30*time.Second, func() (err error) {
 		full, err = d.member(ctx, d.c.NodeID(i))
 		if err == nil && (full.Holes != 0 || full.Shards != want.Shards) {
 			err = fmt.Errorf("%d shards and %d holes", full.Shards, full.Holes)
@@ -109,7 +109,7 @@ func (d *demo) keeper(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = cluster.Within(ctx, 20*time.Second, func() error {
+		err = cluster.Retry(ctx, 20*time.Second, func() error {
 			s, err := cl.Status(ctx)
 			if err != nil {
 				return err

@@ -17,7 +17,7 @@ const (
 	cutNode      = 4
 	otherNode    = 0
 	throughPeers = "log-through-peers" // the finding about a node that pulls
-	patience     = 45 * time.Second    // for a node to notice that Kafka is gone, or back
+	waitTimeout  = 45 * time.Second    // for a node to notice that Kafka is gone, or back
 )
 
 // outage has the steps in which one node is cut from Kafka.
@@ -65,7 +65,7 @@ func (o outage) keepUp(ctx context.Context) error {
 	if _, err := o.other.Delete(ctx, o.deleted, nil); err != nil {
 		return err
 	}
-	if err := cluster.Within(ctx, patience, func() error { return o.hasApplied(ctx, update) }); err != nil {
+	if err := cluster.Retry(ctx, waitTimeout, func() error { return o.hasApplied(ctx, update) }); err != nil {
 		return err
 	}
 	took := time.Since(began).Round(10 * time.Millisecond)
@@ -103,7 +103,7 @@ func (o outage) hasApplied(ctx context.Context, update dsv.Written) error {
 func isThroughPeers(f dsv.Finding) bool { return f.ID == throughPeers }
 
 func (o outage) status(ctx context.Context) error {
-	return cluster.Within(ctx, patience, func() error {
+	return cluster.Retry(ctx, waitTimeout, func() error {
 		s, err := o.other.Status(ctx)
 		if err != nil {
 			return err
@@ -121,7 +121,7 @@ func (o outage) heal(ctx context.Context) error {
 	if err := o.c.HealLog(cutNode); err != nil {
 		return err
 	}
-	err := cluster.Within(ctx, patience, func() error {
+	err := cluster.Retry(ctx, waitTimeout, func() error {
 		s, err := o.other.Status(ctx)
 		if err == nil && (s.State != dsv.Healthy || slices.ContainsFunc(s.Findings, isThroughPeers)) {
 			err = fmt.Errorf("status says %s: %+v", s.State, s.Findings)

@@ -28,7 +28,7 @@ var spring []byte
 
 // demo is the cluster and what the steps remember.
 type demo struct {
-	cluster.Play
+	cluster.Scenario
 	dir   string
 	kafka int
 	bin   string

@@ -55,7 +55,7 @@ func (d *demo) shardLine(ctx context.Context, good int) (string, error) {
 }
 
 func (d *demo) awaitShards(ctx context.Context, limit time.Duration, good int) (line string, err error) {
-	err = cluster.Within(ctx, limit, func() error {
+	err = cluster.Retry(ctx, limit, func() error {
 		line, err = d.shardLine(ctx, good)
 		return err
 	})
@@ -82,7 +82,7 @@ func (d *demo) repair(ctx context.Context) error {
 	var found dsv.Found
 	var after string
 	reads := 0
-	err = cluster.Within(ctx, 15*time.Second, func() error {
+	err = cluster.Retry(ctx, 15*time.Second, func() error {
 		reads++
 		if found, err = gateway.Get(ctx, d.path, nil); err != nil {
 			return err

@@ -106,7 +106,7 @@ func (w *watched) shows(what, causes, state, alerts string) {
 // reaches waits until dsvctl and the metrics of the first node show a state.
 func (w *watched) reaches(what, state string) {
 	w.t.Helper()
-	err := cluster.Within(w.t.Context(), time.Minute, func() error {
+	err := cluster.Retry(w.t.Context(), time.Minute, func() error {
 		status := w.Ctl(w.t.Context(), "status", "--addr", w.Endpoint(0))
 		said, _ := status.CombinedOutput()
 		if !strings.Contains(string(said), strings.ToUpper(state)) || status.ProcessState.ExitCode() != exitCodes[state] {
@@ -125,7 +125,7 @@ func (w *watched) reaches(what, state string) {
 func (w *watched) alerts(what, names string) {
 	w.t.Helper()
 	want := slices.Sorted(strings.FieldsSeq(names))
-	err := cluster.Within(w.t.Context(), time.Minute, func() error {
+	err := cluster.Retry(w.t.Context(), time.Minute, func() error {
 		// Others write to this disk too, so its trend says nothing. DSVImpaired takes seven minutes. And
 		// one failed request would keep DSVRequestsFail waiting for five minutes.
 		got, err := w.query(`ALERTS{alertname!~"DSVDiskFillsUp|DSVImpaired|DSVRequestsFail"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
@@ -163,8 +163,8 @@ func TestStates(t *testing.T) {
 
 	w.each(kill, w.Node, 4)
 	w.shows("a node is down", "member-down:degraded", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
-	t.Run("names", w.checkNames)                            // Some metrics exist only with a finding.
-	must(t, cluster.Within(ctx, time.Minute, func() error { // the node that is down misses it
+	t.Run("names", w.checkNames)                           // Some metrics exist only with a finding.
+	must(t, cluster.Retry(ctx, time.Minute, func() error { // the node that is down misses it
 		return w.Ctl(ctx, "secret", "put", "-n", "app", "MISSED", "@files_test.go").Run()
 	}))
 	w.each(kill, w.Node, 3)
@@ -224,7 +224,7 @@ func TestStates(t *testing.T) {
 	w.heals()
 
 	must(t, errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0)), os.WriteFile(file, config, 0o600), w.Node(0).Start()))
-	must(t, cluster.Within(ctx, time.Minute, func() error {
+	must(t, cluster.Retry(ctx, time.Minute, func() error {
 		text, _ := w.get("/readyz?verbose")
 		if strings.Contains(text, "log rebuild") || strings.Contains(text, "dsvctl init") {
 			t.Fatalf("a new disk gets the advice for a disaster:\n%s", text)
@@ -241,11 +241,11 @@ func TestStates(t *testing.T) {
 	w.ctl("log", "rebuild", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
 	w.heals()
 
-	must(t, errors.Join(w.Off(), w.On(ctx)))
+	must(t, errors.Join(w.PowerOff(), w.PowerOn(ctx)))
 	w.finds("all are sealed", "root-key-missing:degraded", w.quietSurfaces()) // A sealed node can verify no token.
 	w.alerts("all are sealed", "DSVDown")
-	unseal := func(person string) {
-		must(t, cluster.Within(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().CustodianKey(person)).Run() }))
+	unseal := func(name string) {
+		must(t, cluster.Retry(ctx, time.Minute, func() error { return w.Ctl(ctx, "unseal", w.Layout().CustodianKey(name)).Run() }))
 	}
 	unseal("person-1")
 	w.says(`^UNAVAILABLE.*\n  (\S+, ){4}\S+\n.*needs 1 more key custodian`, "status", "--timeout", "1s")
@@ -273,7 +273,7 @@ func TestStates(t *testing.T) {
 // checkNames holds the alerts, the dashboard and the page against the metrics that a node has.
 func (w *watched) checkNames(t *testing.T) {
 	for _, q := range queries(t) {
-		must(t, cluster.Within(t.Context(), time.Minute, func() error { // a rate needs two scrapes, and requests
+		must(t, cluster.Retry(t.Context(), time.Minute, func() error { // a rate needs two scrapes, and requests
 			_ = w.Ctl(t.Context(), "secret", "list", "-n", "app", "--addr", w.Endpoint(0)).Run()
 			series, err := w.query(q, "")
 			if err == nil && len(series) == 0 {

@@ -104,7 +104,7 @@ func (w *watched) reported() (ids []string, err error) {
 func (w *watched) logged() (causes []string, err error) {
 	line := regexp.MustCompile(`finding (begins|changes|ends)".*?finding\W+([a-z-]+)(?:\W+severity\W+([a-z-]+))?`)
 	open := map[string]string{}
-	for _, m := range line.FindAllStringSubmatch(w.Node(0).SinceStart(), -1) {
+	for _, m := range line.FindAllStringSubmatch(w.Node(0).OutputSinceStart(), -1) {
 		event, id, severity := m[1], m[2], m[3]
 		if _, isOpen := open[id]; isOpen == (event == "begins") {
 			return nil, fmt.Errorf("%s %s out of turn", id, event)
@@ -128,7 +128,7 @@ func (w *watched) finds(what, causes string, on []surface) {
 	want := slices.Sorted(strings.FieldsSeq(causes))
 	began, took := time.Now(), make([]string, len(on))
 	lists.Parallel(on, func(i int, s surface) {
-		err := cluster.Within(w.t.Context(), showWithin+s.delay, func() error {
+		err := cluster.Retry(w.t.Context(), showWithin+s.delay, func() error {
 			got, err := s.causes()
 			if slices.Sort(got); err == nil && !slices.Equal(got, want) {
 				time.Sleep(200 * time.Millisecond)

@@ -36,7 +36,7 @@ func (w *watched) backUp(nodes ...string) {
 // says waits until the output of a command matches.
 func (w *watched) says(pattern string, args ...string) {
 	w.t.Helper()
-	must(w.t, cluster.Within(w.t.Context(), time.Minute, func() error {
+	must(w.t, cluster.Retry(w.t.Context(), time.Minute, func() error {
 		out, _ := w.Ctl(w.t.Context(), args...).CombinedOutput()
 		if !regexp.MustCompile(pattern).Match(out) {
 			return fmt.Errorf("dsvctl %q does not say %s:\n%s", args, pattern, out)

@@ -146,7 +146,7 @@ func TestCertificates(t *testing.T) {
 	w.renewed(t, func() { ctl(t, 0, "certs", "renew", "--dir", w.Layout().Dir) })
 	w.changed(t, "authority", "add")
 	stop()
-	w.trustAnew(t)
+	w.reloadCA(t)
 	stop = w.busy(t)
 	w.changed(t, "renew")
 	ca := filepath.Join(w.Layout().Keeper("k1"), "ca.crt")
@@ -165,7 +165,7 @@ func TestCertificates(t *testing.T) {
 			return err
 		})
 	}
-	w.whole(t)
+	w.awaitConnected(t)
 	stop()
 
 	w.changed(t, "renew", "--certificate-life", "10s")
@@ -239,7 +239,7 @@ func (w *world) refuses(t *testing.T, path, warning string) {
 }
 
 // reloadCA gives the clients the current ca.crt.
-func (w *world) trustAnew(t *testing.T) {
+func (w *world) reloadCA(t *testing.T) {
 	t.Helper()
 	for i := range w.at {
 		cl, err := w.clientOf(i, dsv.Secret{})

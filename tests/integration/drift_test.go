@@ -87,7 +87,7 @@ func TestRowsDeletedInTheDatabase(t *testing.T) {
 	deleteRows("/dtoken:")
 	ctl(6, "are damaged", "store", "verify", "n2")
 	<-n2.Exited()
-	t.Log(n2.SinceStart())
+	t.Log(n2.OutputSinceStart())
 	check(n2.Start())
 	w.healthy(t)
 	ctl(0, "ok", "store", "verify")

@@ -187,7 +187,7 @@ func testSealed(t *testing.T, w *world, p dsv.Path) {
 	began := time.Now()
 	w.ready(t, sealed)
 	t.Logf("open %v after the keepers' return", time.Since(began).Round(time.Millisecond))
-	w.whole(t)
+	w.awaitConnected(t)
 	w.keepersFull(t)
 	w.allAnswer(t, p, 2, "v2")
 }
@@ -226,7 +226,7 @@ func testLostShares(t *testing.T, w *world, p dsv.Path) {
 		t.Fatal(err)
 	}
 	w.ready(t, lost)
-	w.whole(t)
+	w.awaitConnected(t)
 	w.keepersFull(t)
 	w.allAnswer(t, p, 2, "v2")
 }

@@ -28,7 +28,7 @@ func testKillTwo(t *testing.T, pair [2]int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	wait := w.load(ctx, t, &l, 16, fmt.Sprintf("kill/%d-%d", pair[0], pair[1]), 12)
-	atLeast := func(f ledger.Fate, n int, what string) {
+	atLeast := func(f ledger.Result, n int, what string) {
 		t.Helper()
 		until(t, what, func() error {
 			if got := l.Count(f); got < n {
@@ -57,7 +57,7 @@ func testKillTwo(t *testing.T, pair [2]int) {
 	t.Logf("writes again %v after the start of the two", time.Since(began).Round(time.Millisecond))
 	cancel()
 	wait()
-	w.mend(t)
+	w.repairCluster(t)
 	t.Logf("%d acknowledged, %d refused without effect, %d of unknown outcome (504), %d broken off", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unknown), l.Count(ledger.Unanswered))
 	w.check(t, &l)
 }

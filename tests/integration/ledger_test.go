@@ -20,7 +20,7 @@ import (
 
 // expectKnownAnswer fails the test if err is one that no request may get.
 func expectKnownAnswer(t *testing.T, err error) {
-	if ledger.FateOf(err) == ledger.Unexpected || err != nil && dsv.KindOf(err) == dsv.KindDiskFull {
+	if ledger.ResultOf(err) == ledger.Unexpected || err != nil && dsv.KindOf(err) == dsv.KindDiskFull {
 		t.Errorf("an answer that must not be: %d %s: %v", dsv.KindOf(err).Status(), dsv.CodeOf(err), err)
 	}
 }
@@ -51,7 +51,7 @@ func (w *world) load(ctx context.Context, t *testing.T, l *ledger.Ledger, n int,
 // check compares every node with the ledger. All must also tell the same histories.
 func (w *world) check(t *testing.T, l *ledger.Ledger) {
 	t.Helper()
-	if _, err := ledger.Check(t.Context(), l, w.at, ledger.Options{Patience: limit}); err != nil {
+	if _, err := ledger.Check(t.Context(), l, w.at, ledger.Options{Timeout: limit}); err != nil {
 		t.Error(err)
 	}
 	compared := map[dsv.Path]bool{}
@@ -104,7 +104,7 @@ func (w *world) values(t *testing.T, p dsv.Path) map[uint64]string {
 		wg.Go(func() {
 			for _, v := range history {
 				var f dsv.Found
-				err := cluster.Within(t.Context(), limit, func() (err error) {
+				err := cluster.Retry(t.Context(), limit, func() (err error) {
 					f, err = cl.Get(t.Context(), p, &dsv.ReadOptions{Version: v.Version})
 					return err
 				})
@@ -159,7 +159,7 @@ func TestLedgerCatchesFaults(t *testing.T) {
 		w.putUntilDone(t, &l, 1, p)
 		w.check(t, &l)
 		fault(&l, p)
-		if _, err := ledger.Check(ctx, &l, w.at, ledger.Options{Patience: limit}); !errors.Is(err, want) {
+		if _, err := ledger.Check(ctx, &l, w.at, ledger.Options{Timeout: limit}); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}

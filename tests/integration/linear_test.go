@@ -67,7 +67,7 @@ func (w *world) mixed(t *testing.T, h *history.Recorder, paths []dsv.Path, from,
 
 // ask does one operation and tells what came of it.
 func ask(t *testing.T, cl *client.Client, p dsv.Path, in history.Input) history.Output {
-	out, err := history.Ask(t.Context(), cl, p, in)
+	out, err := history.Execute(t.Context(), cl, p, in)
 	expectKnownAnswer(t, err)
 	return out
 }

@@ -57,14 +57,14 @@ func TestLogStopped(t *testing.T) {
 	})
 	cancel()
 	wait()
-	w.whole(t)
+	w.awaitConnected(t)
 	checkOutage(t, &l, stopped, returning, returned)
 	w.check(t, &l)
 }
 
 func doneSince(l *ledger.Ledger, at time.Time) (n int) {
 	for _, e := range l.Writes() {
-		if e.Fate == ledger.Acknowledged && e.Began.After(at) {
+		if e.Result == ledger.Acknowledged && e.Began.After(at) {
 			n++
 		}
 	}
@@ -102,7 +102,7 @@ func checkOutage(t *testing.T, l *ledger.Ledger, stopped, returning, returned ti
 	early, unknowns, late, back := 0, 0, 0, time.Duration(0)
 	for _, e := range l.Writes() {
 		end := e.Began.Add(e.Took)
-		switch e.Fate {
+		switch e.Result {
 		case ledger.Acknowledged:
 			if e.Began.After(stopped) && end.Before(returning) {
 				t.Errorf("a write was acknowledged without a log: %+v", e)
@@ -128,7 +128,7 @@ func checkOutage(t *testing.T, l *ledger.Ledger, stopped, returning, returned ti
 			continue
 		}
 		took = append(took, e.Took)
-		if refusal := dsv.AsError(e.Err); e.Fate != ledger.Refused || refusal.Code != dsv.CodeLogUnavailable || refusal.Phase != dsv.PhaseOrdering {
+		if refusal := dsv.AsError(e.Err); e.Result != ledger.Refused || refusal.Code != dsv.CodeLogUnavailable || refusal.Phase != dsv.PhaseOrdering {
 			t.Errorf("%v after the log was gone a write ended with %v (phase %q)", e.Began.Sub(stopped), e.Err, refusal.Phase)
 		}
 	}

@@ -80,10 +80,10 @@ func testNothingIsOpen(t *testing.T) {
 	}
 	topo := w.Topology()
 	for _, n := range topo.Nodes {
-		w.strangersRefused(t, "the port between nodes of "+string(n.ID), port(n.Ports.Peer), true)
+		w.unauthenticatedRefused(t, "the port between nodes of "+string(n.ID), port(n.Ports.Peer), true)
 	}
 	for _, k := range topo.Keepers.Keepers {
-		w.strangersRefused(t, "keeper "+string(k.Keeper), k.Addr, false)
+		w.unauthenticatedRefused(t, "keeper "+string(k.Keeper), k.Addr, false)
 	}
 	w.allAnswer(t, pathOf(t, "original/12", "KEY"), 1, "hidden")
 }
@@ -99,7 +99,7 @@ func port(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) 
 
 // unauthenticatedRefused: a connection without a certificate, and one with a
 // certificate of this CA but the wrong role, ends before a byte of answer.
-func (w *world) strangersRefused(t *testing.T, what, addr string, peer bool) {
+func (w *world) unauthenticatedRefused(t *testing.T, what, addr string, peer bool) {
 	t.Helper()
 	roots := w.Roots()
 	refused := func(who string, cfg *tls.Config) {
@@ -135,7 +135,7 @@ func (w *world) strangersRefused(t *testing.T, what, addr string, peer bool) {
 func testLogIsClosed(t *testing.T) {
 	w := shared(t)
 	for _, addr := range w.Topology().Log.Brokers {
-		w.noStranger(t, addr)
+		w.noUnauthenticatedClient(t, addr)
 	}
 	p := pathOf(t, "original/13", "KEY")
 	if _, err := w.at[0].Put(t.Context(), p, secret("v1"), nil); err != nil {
@@ -191,7 +191,7 @@ func testLogIsClosed(t *testing.T) {
 	w.allAnswer(t, p, 2, "v2")
 }
 
-func (w *world) noStranger(t *testing.T, addr string) {
+func (w *world) noUnauthenticatedClient(t *testing.T, addr string) {
 	t.Helper()
 	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: limit}, "tcp", addr, &tls.Config{InsecureSkipVerify: true})
 	if err != nil {

@@ -83,7 +83,7 @@ func testDeleteNeedsQuorum(t *testing.T) {
 			t.Errorf("%s: %q, %v", nodeNo(i), text(f), err)
 		}
 	}
-	w.mend(t)
+	w.repairCluster(t)
 	w.allAnswer(t, p, 1, "v1")
 }
 

@@ -20,7 +20,7 @@ func TestOriginalFaults(t *testing.T) {
 		{"01 updates or creates at one moment both win one version", testOneWinner},
 		{"02 shares of two writes are mixed", testNoMixing},
 		{"03 a repair mixes shares with those of a node that was down", testRepairWithoutMixing},
-		{"04 a node that missed versions writes over them", testStaleCoordinator},
+		{"04 a node that missed versions writes over them", testStaleGateway},
 		{"05 a coordinator without a share does not find the secret", nil}, // with 16
 		{"06 a delete that a node missed comes undone", testNoZombie},
 		{"07 a delete is acknowledged by too few", testDeleteNeedsQuorum},
@@ -148,10 +148,10 @@ func testNoMixing(t *testing.T) {
 	t.Logf("%d reads between %d writes", reads, len(told))
 }
 
-// testStaleCoordinator: a node stands still while others write, and is the
+// testStaleGateway: a node stands still while others write, and is the
 // first to be written through afterwards. It may never write over what it
 // missed.
-func testStaleCoordinator(t *testing.T) {
+func testStaleGateway(t *testing.T) {
 	w := shared(t)
 	for n := range w.Nodes() {
 		p := pathOf(t, "original/4", fmt.Sprintf("KEY-%d", n))

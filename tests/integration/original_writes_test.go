@@ -52,7 +52,7 @@ func testFailedWritesLeaveReads(t *testing.T) {
 		}
 	}
 	t.Logf("%d reads while three writes failed", reads)
-	w.mend(t)
+	w.repairCluster(t)
 	w.allAnswer(t, p, 1, "v1")
 	if h := w.sameHistory(t, p); len(h) != 1 {
 		t.Errorf("failed writes left %d versions", len(h))
@@ -67,7 +67,7 @@ func testRefusedIsNeverKept(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	wait := w.load(ctx, t, &l, 15, "original/15", 10)
-	count := func(f ledger.Fate, more int) {
+	count := func(f ledger.Result, more int) {
 		t.Helper()
 		n := l.Count(f) + more
 		until(t, "writes", func() error {
@@ -97,7 +97,7 @@ func testRefusedIsNeverKept(t *testing.T) {
 	}
 	cancel()
 	wait()
-	w.whole(t)
+	w.awaitConnected(t)
 	t.Logf("%d acknowledged, %d refused, %d got 504", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unknown))
 	if l.Count(ledger.Unknown) == 0 {
 		t.Error("no write was in flight when the log stopped: the test tested half of what it should")
@@ -118,7 +118,7 @@ func testSixNodes(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	w.whole(t)
+	w.awaitConnected(t)
 	outsiders := map[int]dsv.Path{}
 	for n := 0; len(outsiders) < 3 && n < 60; n++ {
 		p := pathOf(t, fmt.Sprintf("six/%d", n), "KEY")

@@ -87,7 +87,7 @@ func TestANodeLosesKafkaAndReturns(t *testing.T) {
 func (w *world) putUntilDone(t *testing.T, book *ledger.Ledger, i int, p dsv.Path) (e ledger.Write) {
 	t.Helper()
 	until(t, "a write through "+nodeNo(i), func() error {
-		if e = book.Write(t.Context(), w.at[i].Put, p, time.Now().String()); e.Fate != ledger.Acknowledged {
+		if e = book.Write(t.Context(), w.at[i].Put, p, time.Now().String()); e.Result != ledger.Acknowledged {
 			return e.Err
 		}
 		return nil

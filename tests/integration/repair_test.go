@@ -55,7 +55,7 @@ func testRepairWithoutMixing(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.ready(t, down)
-	w.whole(t)
+	w.awaitConnected(t)
 	read := func(i int) {
 		t.Helper()
 		if f, err := w.at[i].Get(t.Context(), p, nil); err != nil || f.Version != 1 || text(f) != seedValue(p) {
@@ -118,7 +118,7 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 	if d := cmp.Diff(earlier, repairs()); d != "" {
 		t.Errorf("reads caused repairs:\n%s", d)
 	}
-	w.mend(t)
+	w.repairCluster(t)
 	if d := cmp.Diff(before, w.allShards(t, 0)); d != "" {
 		t.Errorf("after the node's return the shares are others:\n%s", d)
 	}

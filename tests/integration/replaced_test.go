@@ -57,7 +57,7 @@ func TestOldProcessOfAReplacedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the old process sees that its keepers have another share", func() error {
-		if !old.Said("got a share from another process of n5") {
+		if !old.HasPrinted("got a share from another process of n5") {
 			return errors.New(old.Output())
 		}
 		return nil
@@ -77,5 +77,5 @@ func TestOldProcessOfAReplacedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.ready(t, i)
-	w.whole(t)
+	w.awaitConnected(t)
 }

@@ -128,12 +128,12 @@ func TestKeepersThatLeadAstray(t *testing.T) {
 	long.Only(t)
 	w := quiet(t)
 	w.keepersFull(t)
-	thief, leave := context.WithCancel(t.Context())
+	attackerCtx, leave := context.WithCancel(t.Context())
 	defer leave()
 	var astray, home []string
 	for i, k := range w.Topology().Keepers.Keepers {
 		home = append(home, fmt.Sprintf("k%d=%s", i+1, k.Addr))
-		astray = append(astray, fmt.Sprintf("k%d=%s", i+1, relay(thief, t, k.Addr)))
+		astray = append(astray, fmt.Sprintf("k%d=%s", i+1, relay(attackerCtx, t, k.Addr)))
 	}
 	reshare := func(list []string) {
 		out, err := w.Ctl(t.Context(), "keepers", "reshare", "--threshold", "2", "--keepers", strings.Join(list, ",")).CombinedOutput()

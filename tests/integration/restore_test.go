@@ -40,7 +40,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	old := ownWorld(t, "before-restore", 5, small)
 	ctl := func(c *cluster.Cluster, args ...string) (out string) {
 		t.Helper()
-		must(cluster.Within(ctx, limit, func() error {
+		must(cluster.Retry(ctx, limit, func() error {
 			var said bytes.Buffer
 			cmd := c.Ctl(ctx, args...)
 			cmd.Stderr = &said
@@ -73,10 +73,10 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 		c := &counters[i]
 		c.path, err = dsv.ParsePath("app", fmt.Sprint("K", i))
 		must(err)
-		must(cluster.Within(ctx, limit, func() error { return next(c) }))
+		must(cluster.Retry(ctx, limit, func() error { return next(c) }))
 		load.Go(func() error {
 			for writing.Err() == nil {
-				if err := cluster.Within(ctx, limit, func() error { return next(c) }); err != nil {
+				if err := cluster.Retry(ctx, limit, func() error { return next(c) }); err != nil {
 					return err
 				}
 			}
@@ -87,7 +87,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	// A node that misses the shard of a short-lived version spoils a set. Status then counts none, and all begins again.
 	var files []string
 	least := make([]int64, len(counters))
-	must(cluster.Within(ctx, 2*limit, func() error {
+	must(cluster.Retry(ctx, 2*limit, func() error {
 		began := time.Now()
 		files = nil
 		for i := range counters {
@@ -106,7 +106,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 				}
 			}
 		}
-		return cluster.Within(ctx, 10*time.Second, func() error {
+		return cluster.Retry(ctx, 10*time.Second, func() error {
 			status, err := writer.Status(ctx)
 			if err == nil && status.Backup.Restorable.Before(began) {
 				return errors.New("status does not count the set")
@@ -116,7 +116,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	}))
 	stop()
 	must(load.Wait())
-	must(old.Off())
+	must(old.PowerOff())
 
 	key, err := people.ReadKey(old.Layout().CustodianKey("person-1"))
 	must(err)
@@ -126,10 +126,10 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	restored, err := cluster.Start(ctx, o)
 	must(err)
 	defer func() { must(restored.Close()) }()
-	for _, person := range []string{"person-1", "person-2"} {
-		ctl(restored, restored.Printed("unseal", "KEY_FILE", old.Layout().CustodianKey(person))...)
+	for _, name := range []string{"person-1", "person-2"} {
+		ctl(restored, restored.PrintedArgs("unseal", "KEY_FILE", old.Layout().CustodianKey(name))...)
 	}
-	ctl(restored, restored.Printed("log rebuild", "OPERATOR_KEY", old.Layout().OperatorKey(1))...)
+	ctl(restored, restored.PrintedArgs("log rebuild", "OPERATOR_KEY", old.Layout().OperatorKey(1))...)
 	ctl(restored, "status") // It exits with 0 only if the cluster is HEALTHY.
 	for i := range counters {
 		c := &counters[i]

@@ -167,7 +167,7 @@ func testKillAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	w.mend(t)
+	w.repairCluster(t)
 	t.Logf("%d acknowledged, %d refused, %d broken off; all serve again %v later", l.Count(ledger.Acknowledged), l.Count(ledger.Refused), l.Count(ledger.Unanswered), time.Since(began).Round(time.Millisecond))
 	w.check(t, &l)
 }

@@ -59,7 +59,7 @@ func TestTokens(t *testing.T) {
 		}
 	})
 	t.Run("an end everywhere", func(t *testing.T) {
-		if err := w.Administer(t.Context(), w.at[2], auth.Revocation(tok.ID)); err != nil {
+		if err := w.PutAdminSetting(t.Context(), w.at[2], auth.Revocation(tok.ID)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := users[2].Get(t.Context(), pathOf(t, "team-a", "KEY"), nil); kindOf(err) != dsv.KindUnauthenticated {

@@ -99,7 +99,7 @@ func TestTrimmedLog(t *testing.T) {
 			return nil
 		})
 	}
-	w.whole(t)
+	w.awaitConnected(t)
 	for _, i := range []int{0, away, lost} {
 		f, err := w.at[i].Get(t.Context(), paths[len(paths)-1], nil)
 		if err != nil || string(f.Value.Reveal()) != "first" {

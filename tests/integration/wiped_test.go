@@ -60,9 +60,9 @@ func TestDirectoryDeleted(t *testing.T) {
 	}
 	w.ready(t, lostNode)
 	back := time.Since(began)
-	holes := int64(0)
+	missing := int64(0)
 	until(t, "reads and writes around the refilling", func() error {
-		err := d.full(t, &holes) // it is ready once it is repaired, so often no missing shard is seen
+		err := d.full(t, &missing) // it is ready once it is repaired, so often no missing shard is seen
 		if err == nil && time.Since(began) < 8*time.Second {
 			err = errors.New("too early")
 		}
@@ -70,9 +70,9 @@ func TestDirectoryDeleted(t *testing.T) {
 	})
 	cancel()
 	wg.Wait()
-	until(t, "it is refilled", func() error { return d.full(t, &holes) })
+	until(t, "it is refilled", func() error { return d.full(t, &missing) })
 	t.Logf("served again %v after its start with nothing; %d holes, refilled %v after the start; %d right reads, %d refused by itself, %d writes meanwhile",
-		back.Round(time.Millisecond), holes, time.Since(began).Round(time.Millisecond), d.reads.Load(), d.refused.Load(), d.writes.Load())
+		back.Round(time.Millisecond), missing, time.Since(began).Round(time.Millisecond), d.reads.Load(), d.refused.Load(), d.writes.Load())
 	d.counts(t)
 }
 
@@ -121,14 +121,14 @@ func (d *wiped) writer(ctx context.Context, t *testing.T) {
 
 // full is nil when all nodes have as many shards and none has a missing shard; missing is
 // the most seen at the node that lost its directory.
-func (d *wiped) full(t *testing.T, holes *int64) error {
+func (d *wiped) full(t *testing.T, missing *int64) error {
 	s, err := d.w.at[lostNode].Status(t.Context())
 	if err != nil {
 		return err
 	}
 	for _, m := range s.Members {
 		if m.Node == d.w.NodeID(lostNode) {
-			*holes = max(*holes, m.Holes)
+			*missing = max(*missing, m.Holes)
 		}
 	}
 	for _, m := range s.Members {

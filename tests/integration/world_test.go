@@ -24,7 +24,7 @@ var (
 	pairsFlag = flag.Int("pairs", long.Choose(1, 3), "pairs of nodes that TestKillAnyTwoNodesDuringWrites kills; 10 are all there are")
 )
 
-const limit = long.Patience
+const limit = long.Timeout
 
 // world is a cluster with a client per node.
 type world struct {
@@ -166,7 +166,7 @@ func (l *lazy) get(t *testing.T, dir string) *world {
 	if l.w == nil {
 		t.Fatal("the cluster has not started")
 	}
-	l.w.mend(t)
+	l.w.repairCluster(t)
 	l.w.tell(t)
 	return l.w
 }
@@ -185,7 +185,7 @@ func (w *world) tell(t *testing.T) {
 
 // repairCluster lets what is paused go on, starts what does not run, and waits until
 // every node reaches all others.
-func (w *world) mend(t *testing.T) {
+func (w *world) repairCluster(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -206,7 +206,7 @@ func (w *world) mend(t *testing.T) {
 	if err := w.WaitAll(ctx); err != nil {
 		t.Fatal(err)
 	}
-	w.whole(t)
+	w.awaitConnected(t)
 }
 
 func (w *world) ensure(t *testing.T, p *cluster.Process) {
@@ -222,7 +222,7 @@ func (w *world) ensure(t *testing.T, p *cluster.Process) {
 }
 
 // awaitConnected waits until every node that runs reaches all nodes, and the log.
-func (w *world) whole(t *testing.T) {
+func (w *world) awaitConnected(t *testing.T) {
 	t.Helper()
 	for i := range w.Nodes() {
 		until(t, fmt.Sprintf("%s reaches all", w.NodeID(i)), func() error {
@@ -261,7 +261,7 @@ func (w *world) awaitState(t *testing.T, i int, state string) (s dsv.Status) {
 // until asks again and again, until f has nothing to say.
 func until(t *testing.T, what string, f func() error) {
 	t.Helper()
-	if err := cluster.Within(t.Context(), limit, f); err != nil {
+	if err := cluster.Retry(t.Context(), limit, f); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }
@@ -292,7 +292,7 @@ func (w *world) patient(t *testing.T) *world {
 	other := *w
 	other.at = nil
 	for i := range w.Nodes() {
-		cl, err := w.PatientClient(i)
+		cl, err := w.LongTimeoutClient(i)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -331,7 +331,7 @@ func (w *world) aged(t *testing.T) {
 // despiteStalls is for a test that must see every other refusal: it repeats a write only while the node says that its
 // broker is silent, which happens on a busy machine.
 func despiteStalls(t *testing.T, write ledger.WriteFunc, p dsv.Path, value string) (written dsv.Written, err error) {
-	_ = cluster.Within(t.Context(), limit, func() error {
+	_ = cluster.Retry(t.Context(), limit, func() error {
 		written, err = write(t.Context(), p, secret(value), nil)
 		if dsv.CodeOf(err) == dsv.CodeLogUnavailable {
 			return err

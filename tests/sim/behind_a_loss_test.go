@@ -82,13 +82,13 @@ func TestARevocationBehindALoss(t *testing.T) {
 			w.administer(s)
 			return s.GetId()
 		}
-		stolen := issue()
+		compromised := issue()
 		w.loseRecords(false, func() { w.stopNode(4); issue(); issue() })
 		w.net.HealBoth(host(4), brokerHost)
 		for try := range 2 { // the second finds the first one's record
 			w.start(4)
 			w.ready(4)
-			out, err := w.nodes[4].get().Gateway().Access.PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
+			out, err := w.nodes[4].get().Gateway().Access.PutSetting(context.Background(), w.signed(auth.Revocation(compromised)))
 			if w.stopNode(4); err == nil && len(out.Missing) == 0 {
 				t.Error("it says that all nodes have the revocation, at try", try+1)
 			}
@@ -98,7 +98,7 @@ func TestARevocationBehindALoss(t *testing.T) {
 }
 
 // n5 has staged the lost write, and so appends barriers by itself. They must not hide the loss from a later read.
-func TestOwnTicksBehindALoss(t *testing.T) {
+func TestOwnBarriersBehindALoss(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.loseRecords(false, func() {

@@ -108,7 +108,7 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 		w.must(w.administerAsOperator(c, setting))
 		time.Sleep(2 * time.Second)
 
-		w.broker.Jump(clockJump) // No record has shown it yet.
+		w.broker.AdvanceClock(clockJump) // No record has shown it yet.
 		_, err = c.Put(ctx, key, text("v"), &client.WriteOptions{TTL: 10 * time.Second})
 		w.wantClockRefusal("a time to live", err)
 		_, setting = w.issue(reader("short", time.Hour))
@@ -152,7 +152,7 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 			w.t.Errorf("status advises %q", f.Next)
 		}
 
-		w.broker.Jump(-clockJump)
+		w.broker.AdvanceClock(-clockJump)
 		time.Sleep(2 * time.Second)
 		w.must(w.administerAsOperator(c, setting)) // Tokens need only the broker's clock.
 	})
@@ -235,7 +235,7 @@ func (w *world) writeDuringAJump(c *client.Client) jumped {
 	w.put(0, j.short, "before")
 	w.administer(revoked)
 
-	w.broker.Jump(clockJump)
+	w.broker.AdvanceClock(clockJump)
 	_, err = c.Put(w.t.Context(), j.short, text("v"), &client.WriteOptions{TTL: 5 * time.Second})
 	w.must(err)
 	w.administer(brief)
@@ -296,7 +296,7 @@ func TestARebuildSetsTheTimeBack(t *testing.T) {
 		w.wantClockRefusal("a rebuild on a wrong clock", w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.put(0, core.Path("other", "K"), "the log is open")
 
-		w.broker.Jump(-clockJump)
+		w.broker.AdvanceClock(-clockJump)
 		w.interruptRebuild("writing into the new topics")
 		w.stopNode(4)
 		var said strings.Builder
@@ -359,7 +359,7 @@ func TestALostLogIsRebuiltOnAWrongClock(t *testing.T) {
 			written, err := c.Put(w.t.Context(), simPath("K1"), text("v"), nil)
 			w.must(err)
 			w.deleteFirstLog()
-			w.broker.Jump(by)
+			w.broker.AdvanceClock(by)
 			var said strings.Builder
 			w.must(w.rebuildLog(&said, rebuild.Options{}))
 			w.restartFor(10 * time.Second)
@@ -386,7 +386,7 @@ func TestTheFirstWriteAfterAClockJumpIsRefused(t *testing.T) {
 				w.must(err)
 			}
 			time.Sleep(20 * time.Second)
-			w.broker.Jump(clockJump)
+			w.broker.AdvanceClock(clockJump)
 			if deleted {
 				_, err = c.Undelete(ctx, path, nil)
 			} else {
@@ -406,7 +406,7 @@ func TestTheCureKeepsADateAndNamesDeletes(t *testing.T) {
 		w.put(0, leaked, "v")
 		w.put(0, core.Path("app", "REPLACED"), "v")
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
-		w.broker.Jump(clockJump)
+		w.broker.AdvanceClock(clockJump)
 		w.put(0, core.Path("app", "REPLACED"), "w")
 		w.broker.CorrectClock()
 		end := time.Now().Truncate(time.Hour).Add(clockJump + 24*time.Hour)

@@ -54,7 +54,7 @@ func (r *run) flipBits(n int) {
 			// others store each new write. So it is enough that they have the older ones before the next goes.
 			if len(some) > 0 {
 				r.pass(time.Second)
-				r.awaitWhole()
+				r.awaitInSync()
 			}
 			s := r.nodes[i]
 			if some = append(some, s); rnd.IntN(2) == 0 {
@@ -69,7 +69,7 @@ func (r *run) flipBits(n int) {
 				r.setAside(s, err)
 			}
 		}
-		r.awaitWhole()
+		r.awaitInSync()
 		for s, class := range r.damaged {
 			r.done.add(flipIn + class + goesOn)
 			delete(r.damaged, s)
@@ -78,11 +78,11 @@ func (r *run) flipBits(n int) {
 	}
 }
 
-// awaitWhole waits until all nodes that run have their shards.
-func (r *run) awaitWhole() {
+// awaitInSync waits until all nodes that run have their shards.
+func (r *run) awaitInSync() {
 	r.until(3*time.Minute, "a node is not whole", func() error {
 		for _, s := range r.nodes {
-			if s.get() != nil && !s.whole() {
+			if s.get() != nil && !s.inSync() {
 				return errors.New(string(s.id))
 			}
 		}
@@ -127,7 +127,7 @@ func (r *run) flip(s *slot, rnd *rand.Rand) {
 // setAside does for a node that has ended what docs/runbooks/disk-damaged.md says.
 func (r *run) setAside(s *slot, why error) {
 	r.say("%s has ended: %v", s.id, why)
-	away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)
+	away, _, err := disk.ParseRefusal("dsvnode: "+why.Error(), s.data)
 	r.must(err)
 	r.must(os.RemoveAll(away))
 	r.done.add(flipIn + r.damaged[s] + ends)

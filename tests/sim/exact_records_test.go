@@ -67,8 +67,8 @@ func (w *records) noOrphans(tx store.Txn, node dsv.NodeID, p dsv.Partition) erro
 		keptForBackups := (v.Trimmed || mayHaveMoved) && !state.Absent(tx, state.KeptKey(p, v.Path, v.Number))
 		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed && !keptForBackups
 	}
-	return errors.Join(err, state.EachShardListChunk(tx, p, func(piece *metapb.Chunk) error {
-		for _, row := range piece.Rows {
+	return errors.Join(err, state.EachShardListChunk(tx, p, func(chunk *metapb.Chunk) error {
+		for _, row := range chunk.Rows {
 			if gone, known := destroyed[string(row.Key)]; gone || !known && !w.skipped[node] {
 				return fmt.Errorf("I6: %s keeps a shard of %x; of a destroyed version: %v", node, row.Key, gone)
 			}

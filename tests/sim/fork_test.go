@@ -115,7 +115,7 @@ func (f *forked) play() {
 	f.checkSeen()
 	end()
 	f.restartFor(20 * time.Second)
-	f.mend()
+	f.rebuild()
 	f.checkEnd()
 }
 
@@ -159,7 +159,7 @@ func (f *forked) checkSeen() {
 }
 
 // rebuild runs a log rebuild. It gives the operator's word only where the command asks for it.
-func (f *forked) mend() {
+func (f *forked) rebuild() {
 	how := rebuild.Options{Close: true}
 	for range 5 {
 		err := f.rebuildLog(&f.told, how)
@@ -226,7 +226,7 @@ func (f *forked) checkEnd() {
 
 // Four holders store a write, and two of them read a log without its COMMIT. If they dropped their shards when its time is over,
 // two would be left.
-func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
+func TestHoldersOnAForkKeepTheirShards(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		spare := w.newSlot(5) // it reads their log too

@@ -92,7 +92,7 @@ func TestAHalfClosedLog(t *testing.T) {
 }
 
 // block has a partition refuse the requests that when picks, or all if it is nil. Each node then has a record waiting there.
-func (w *world) block(p dsv.Partition, when func(kmsg.Request) bool) (mend func()) {
+func (w *world) block(p dsv.Partition, when func(kmsg.Request) bool) (heal func()) {
 	fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(p)}, Err: kerr.NotEnoughReplicas, Count: -1, When: when})
 	for _, n := range w.nodes {
 		go n.replica().Appender.Barrier(context.Background(), p)

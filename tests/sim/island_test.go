@@ -27,26 +27,26 @@ func (w *world) island() {
 
 // startStaleLeader leaves node first and the nodes after it with a stale leader: it tells the end
 // of the log as it was, and takes no records. That lasts until end is called.
-func (w *world) depose(first int) (end func()) { return w.fork(w.nodes[first:], false) }
+func (w *world) startStaleLeader(first int) (end func()) { return w.fork(w.nodes[first:], false) }
 
 // fork gives some nodes a broker of their own, which begins with a copy of the log. With room it takes their records.
 // That lasts until end is called.
 func (w *world) fork(some []*slot, room bool) (end func()) {
 	synctest.Wait()
 	w.must(os.CopyFS(filepath.Join(w.dir, "deposed"), os.DirFS(filepath.Join(w.dir, "broker0"))))
-	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposedHost + ":9092", Advertise: w.broker.Addrs()[0],
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: staleLeaderHost + ":9092", Advertise: w.broker.Addrs()[0],
 		NetListen: w.net.Listen, Room: func() bool { return room }})
 	w.must(err)
-	w.deposed.Store(&some)
+	w.atStaleLeader.Store(&some)
 	for _, s := range some {
 		w.net.Reset(s.logHost, brokerHost)
 	}
-	return func() { w.deposed.Store(nil); _ = b.Close() }
+	return func() { w.atStaleLeader.Store(nil); _ = b.Close() }
 }
 
 // A holder, a learner and a new member agree with each other and with their broker, but have all missed a write.
 // Their word must not let the tool remove the node that has the third shard.
-func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
+func TestNodesThatAreCutOffTogetherDoNotCountAsInSync(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		n6, n7 := w.newSlot(5), w.newSlot(6)
@@ -57,7 +57,7 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 		w.boot(n6, false)
 		w.boot(n7, false)
 		time.Sleep(20 * time.Second)
-		defer w.depose(4)()
+		defer w.startStaleLeader(4)()
 		w.island()
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(40 * time.Second)
@@ -125,7 +125,7 @@ func TestMembersChangeFarFromKafka(t *testing.T) {
 }
 
 // n5 hears from the others that it is behind, and cannot pull from them. A watcher must learn that, and go to another node.
-func TestAWatchEndsAtADeposedLeader(t *testing.T) {
+func TestAWatchEndsAtAStaleLeader(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		ctx, p := context.Background(), simPath("K1")
@@ -134,7 +134,7 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		c, s, _ := w.session(4)
 		first, err := c.Watches.Changes(ctx, s, p.NS, "", nil)
 		w.must(err)
-		defer w.depose(4)()
+		defer w.startStaleLeader(4)()
 		w.withoutPulls(func() { w.put(0, p, "new") })
 		time.Sleep(20 * time.Second)
 		if ch, err := c.Watches.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
@@ -150,7 +150,7 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 }
 
 // k nodes confirm each other, and their leader tells them that they have all. But they have staged the write that they lack.
-func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
+func TestBackupsAtAStaleLeaderWarn(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		p := simPath("K1")
@@ -160,7 +160,7 @@ func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
 		if h, err := w.backup(2); err != nil || h.Shortfall() != "" || w.nodes[2].replica().Partitions.Applied(0) != before {
 			w.t.Errorf("the backup of a quiet cluster warns, or writes to the log: %q, %v", h.Shortfall(), err)
 		}
-		defer w.depose(2)()
+		defer w.startStaleLeader(2)()
 		w.put(0, p, "new")
 		for _, wait := range []time.Duration{0, 5 * time.Minute} {
 			time.Sleep(wait)

@@ -238,7 +238,7 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 }
 
 // A node has a version that only its fork has, and destroys it. In the true log that number would go to the next write.
-func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
+func TestADestroyOfAVersionOfAFork(t *testing.T) {
 	withTLS(t, func(w *world) {
 		p := simPath("DB")
 		w.put(0, p, "first")

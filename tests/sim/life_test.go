@@ -144,7 +144,7 @@ func (l *life) check() {
 					l.t.Fatalf("%s has %d in %s, not %d", s.id, got, key, want)
 				}
 			}
-			if !s.whole() {
+			if !s.inSync() {
 				return fmt.Errorf("%s is not whole", s.id)
 			}
 		}

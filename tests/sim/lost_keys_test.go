@@ -41,7 +41,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 		tool, key := w.openTool(io.Discard)
 		dial := tool.Dial
 		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
+			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", staleLeaderHost+":9092", 1))
 		}
 		for _, s := range w.nodes[1:] {
 			w.must(rekey.Replace(ctx, tool, key, s.id))
@@ -89,7 +89,7 @@ func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
 			tool, key := w.openTool(io.Discard)
 			dial := tool.Dial
 			tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
+				return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", staleLeaderHost+":9092", 1))
 			}
 			w.must(rekey.Replace(context.Background(), tool, key, lost)) // without a node it replaces the second key of the operator
 			tool.Close()

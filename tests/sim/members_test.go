@@ -56,7 +56,7 @@ func (s *serving) any(r *rand.Rand) asked {
 func membersChange(t *testing.T, q dsv.Quorum) {
 	const changes = 4
 	r := rand.New(rand.NewPCG(*seed, uint64(q.N)))
-	c := core.New(t, core.Options{Nodes: q.N + changes, Strangers: changes, Quorum: q, Repair: true})
+	c := core.New(t, core.Options{Nodes: q.N + changes, NonMembers: changes, Quorum: q, Repair: true})
 	s, h := &serving{}, history.New()
 	for _, n := range c.Nodes[:q.N] {
 		s.add(n)
@@ -80,9 +80,9 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 	for i, fresh := range c.Nodes[q.N:] {
 		fresh.Start()
 		old := c.Config().Members[r.IntN(q.N)]
-		next, _, err := c.Invite(fresh).AssignLearners(old, fresh.ID)
+		next, _, err := c.ConfigWithMember(fresh).AssignLearners(old, fresh.ID)
 		c.Must(err)
-		c.Enforce(next, commitlog.Control)
+		c.ActivateConfig(next, commitlog.Control)
 		c.Eventually(5*time.Minute, func() error {
 			if !fresh.Rep.Freshness.InSync() {
 				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Inspector.Stats().Missing, fresh.Rep.Health.Check(health.DelaysStart))
@@ -94,7 +94,7 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 		gone := slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return n.ID == old })
 		c.CutLog(gone)
 		c.CutLog(late)
-		c.Enforce(c.Config().RemoveMember(old), 0, commitlog.Control)
+		c.ActivateConfig(c.Config().RemoveMember(old), 0, commitlog.Control)
 		time.Sleep(time.Duration(500+r.IntN(5000)) * time.Millisecond)
 		if late != gone && slices.Contains(c.Config().Members, c.Nodes[late].ID) {
 			c.HealLog(late)

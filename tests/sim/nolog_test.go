@@ -131,13 +131,13 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 		var out bytes.Buffer
 		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
 		defer w.close()
-		thief := auth.NewToken()
-		s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+		compromised := auth.NewToken()
+		s, err := auth.Issue(compromised, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
 		time.Sleep(time.Second)
 		w.stopNode(4)
-		w.administer(auth.Revocation(thief.ID))
+		w.administer(auth.Revocation(compromised.ID))
 		time.Sleep(time.Second)
 		for i := range 4 {
 			w.stopNode(i)
@@ -157,7 +157,7 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 			if _, _, serves := w.session(4); !serves {
 				return true
 			}
-			_, err := o.Auth.Authenticate(context.Background(), thief.Text())
+			_, err := o.Auth.Authenticate(context.Background(), compromised.Text())
 			return err != nil
 		}
 		if !refused() {
@@ -181,20 +181,20 @@ func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 		var out bytes.Buffer
 		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
 		defer w.close()
-		thief := auth.NewToken()
-		s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+		compromised := auth.NewToken()
+		s, err := auth.Issue(compromised, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 		w.must(err)
 		w.administer(s)
 		time.Sleep(time.Second)
 		enter := func() error {
-			_, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), thief.Text())
+			_, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), compromised.Text())
 			return err
 		}
 		w.must(enter())
 		w.net.CutBoth(host(4), brokerHost)
 		time.Sleep(time.Minute)
 		w.must(enter()) // nothing has changed
-		w.withoutPulls(func() { w.administer(auth.Revocation(thief.ID)) })
+		w.withoutPulls(func() { w.administer(auth.Revocation(compromised.ID)) })
 		time.Sleep(10 * time.Second)
 		if err := enter(); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("10 s later the revoked token gets %v", err)
@@ -270,7 +270,7 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		tells("alone", false)
 		w.healLog()
 		tells("with the log alone", true)
-		defer w.depose(4)()
+		defer w.startStaleLeader(4)()
 		time.Sleep(70 * time.Second)
 		c, s, _ := w.session(4)
 		if _, err := c.Watches.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Partitions.Applied(0)}); err == nil {

@@ -91,7 +91,7 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 }
 
 // A Kafka of one broker gets two more, so nodes that restart do not follow the log. Too few are left to read it to its end.
-func TestNoCloseWithoutKOwners(t *testing.T) {
+func TestNoCloseWithoutKHolders(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		spare := w.newSlot(5) // holds no partition, so it does not count

@@ -84,7 +84,7 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 }
 
 // Three nodes start while a stale leader of Kafka answers them, which learns only after 2 s that it has lost leadership.
-func TestAStartAtADeposedLeader(t *testing.T) {
+func TestAStartAtAStaleLeader(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
 		w.put(0, simPath("K1"), "old")
@@ -95,7 +95,7 @@ func TestAStartAtADeposedLeader(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		w.put(0, simPath("K1"), "new")
 		time.Sleep(2 * time.Second)
-		w.deposed.Store(new(w.nodes[2:]))
+		w.atStaleLeader.Store(new(w.nodes[2:]))
 		for i := 2; i < 5; i++ {
 			w.stopNode(i)
 			w.start(i)

@@ -122,7 +122,7 @@ func TestARestoreProtectsWhatBackupsOrTopologyKnow(t *testing.T) {
 }
 
 // The new log begins with the snapshot of two nodes that never read the protection. The others keep their shards.
-func TestAnOlderStateOpensNoProtectedShard(t *testing.T) {
+func TestAnOlderSnapshotOpensNoProtectedShard(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.stopNode(3)

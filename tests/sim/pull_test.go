@@ -329,7 +329,7 @@ func TestReturnToKafkaUnderLoadAfterATrim(t *testing.T) {
 
 func TestAStaleBrokerDoesNotStopANodeThatPulls(t *testing.T) {
 	withTLS(t, func(w *world) {
-		end := w.depose(4)
+		end := w.startStaleLeader(4)
 		time.Sleep(2 * time.Second)
 		for i := range 3 {
 			w.put(0, simPath("K1"), fmt.Sprint(i))
@@ -444,7 +444,7 @@ func TestWatchesBeginWithoutKafka(t *testing.T) {
 }
 
 // The compromised member runs on, and has not read its removal.
-func TestPullsOutlastTheTheftOfAVoter(t *testing.T) {
+func TestPullsOutlastTheCompromiseOfAVoter(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")

@@ -22,7 +22,7 @@ import (
 // seen is what the nodes have shown so far.
 type seen struct {
 	digests map[dsv.Position][32]byte
-	places  map[storePart]int64
+	offsets map[storePart]int64
 	looks   int
 }
 
@@ -35,10 +35,10 @@ type storePart struct {
 // never goes back (I11). Now and then it reads all rows of one, or its shards.
 func (r *run) checkRunning() {
 	if r.seen.looks++; r.seen.digests == nil {
-		r.seen.digests, r.seen.places = map[dsv.Position][32]byte{}, map[storePart]int64{}
+		r.seen.digests, r.seen.offsets = map[dsv.Position][32]byte{}, map[storePart]int64{}
 	}
 	all, often := *r.all.Load(), 5
-	if r.mending { // little changes then
+	if r.healing { // little changes then
 		often = 20
 	}
 	for i, s := range all {
@@ -52,13 +52,13 @@ func (r *run) checkRunning() {
 			if d, ok := r.seen.digests[at]; ok && d != h.Digest {
 				r.t.Fatalf("I1: %s has another state at %v than a node had before", s.id, at)
 			}
-			if was, ok := r.seen.places[own]; ok && h.Offset < was {
+			if was, ok := r.seen.offsets[own]; ok && h.Offset < was {
 				r.t.Fatalf("I11: the store of %s is at %v, and was at %d", s.id, at, was)
 			}
-			if rep.Log.Suspended(p) && h.Offset > r.seen.places[own] {
+			if rep.Log.Suspended(p) && h.Offset > r.seen.offsets[own] {
 				r.done.add("(node applies pulled records)")
 			}
-			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
+			r.seen.digests[at], r.seen.offsets[own] = h.Digest, h.Offset
 			if s.fails {
 				continue
 			}
@@ -124,7 +124,7 @@ func (r *run) checkEnd() {
 			}
 			if st := rep.Inspector.Stats(); !rep.Freshness.InSync() || st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
-					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health.Check(health.DelaysStart), rep.Health.Check(health.LogDamaged), rep.Freshness.Current(), r.places())
+					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health.Check(health.DelaysStart), rep.Health.Check(health.LogDamaged), rep.Freshness.Current(), r.offsets())
 			}
 		}
 		for p := range dsv.Partition(r.partitions) {
@@ -201,7 +201,7 @@ func (r *run) checkShards(v meta.Version) {
 }
 
 // offsets tells how far each node is in each partition, and in the settings.
-func (r *run) places() (all string) {
+func (r *run) offsets() (all string) {
 	for _, s := range r.nodes {
 		if rep := s.replica(); rep != nil {
 			for _, at := range rep.Sync.PartitionStatuses() {

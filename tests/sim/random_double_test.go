@@ -82,7 +82,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 		r.writeThenRead(s, reader, ns, end)
 		return fmt.Sprint(old.id, ", and the holder ", reader.id, " reaches only its old process for ", d)
 	}
-	r.when(func() bool { return r.mending || time.Now().After(end) || ownersKnown(s, p) }, func() {
+	r.when(func() bool { return r.healing || time.Now().After(end) || holdersKnown(s, p) }, func() {
 		r.isolate(witness, time.Until(end), reader)
 		r.writeThenRead(s, reader, ns, end)
 	})
@@ -94,7 +94,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 func (r *run) writeThenRead(writer, reader *slot, ns dsv.Namespace, end time.Time) {
 	key := pathOf(ns.String(), "CORNER").Key
 	r.todo = append(r.todo, func() bool {
-		if r.mending || time.Now().After(end) || !slices.Contains(*r.asked.Load(), reader) {
+		if r.healing || time.Now().After(end) || !slices.Contains(*r.asked.Load(), reader) {
 			return true
 		}
 		put := dsv.Op{Kind: dsv.OpPut, Key: key, Value: dsv.SecretOf(fmt.Append(nil, "corner-", rand.Uint64()))}
@@ -114,8 +114,8 @@ func (r *run) cornerOutsider(rnd *rand.Rand) string {
 	}
 	fresh := r.newcomer()
 	r.change(rnd, nil, fresh, false)
-	r.when(func() bool { return r.mending || fresh.whole() && r.mayLose() }, func() {
-		if r.mending {
+	r.when(func() bool { return r.healing || fresh.inSync() && r.mayLose() }, func() {
+		if r.healing {
 			return
 		}
 		if what := r.corner(rnd, false); what != "" {
@@ -137,7 +137,7 @@ func (r *run) isolate(s *slot, d time.Duration, but ...*slot) {
 }
 
 // holdersKnown reports whether a node has joined a partition, and acknowledges writes there.
-func ownersKnown(s *slot, p dsv.Partition) bool {
+func holdersKnown(s *slot, p dsv.Partition) bool {
 	rep := s.replica()
 	if rep == nil {
 		return false

@@ -191,8 +191,8 @@ func (r *run) slowLink(rnd *rand.Rand) string {
 // unrulyPackets hits gossip, until all faults end.
 func (r *run) unrulyPackets(rnd *rand.Rand) string {
 	most := pick(rnd, []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second})
-	r.net.Unruly(most)
-	r.when(func() bool { return r.mending }, func() { r.net.Unruly(0) })
+	r.net.DisturbPackets(most)
+	r.when(func() bool { return r.healing }, func() { r.net.DisturbPackets(0) })
 	return fmt.Sprint("up to ", most, " late")
 }
 
@@ -267,7 +267,7 @@ func (r *run) mayLose() bool { return len(r.filling) == 0 && !r.calm }
 func (r *run) lost(s *slot) {
 	delete(r.intact, s)
 	r.filling = append(r.filling, s)
-	r.when(func() bool { return r.mending || s.whole() || !slices.Contains(r.nodes, s) }, func() {
+	r.when(func() bool { return r.healing || s.inSync() || !slices.Contains(r.nodes, s) }, func() {
 		r.filling = slices.DeleteFunc(r.filling, func(o *slot) bool { return o == s })
 	})
 }
@@ -292,7 +292,7 @@ func (r *run) oldCopy(rnd *rand.Rand) string {
 	old := fmt.Sprint(s.data, ".", rnd.Uint64())
 	r.copyData(s, old)
 	r.after(d, func() {
-		if s.get() != nil && !s.fails && slices.Contains(r.nodes, s) && r.mayLose() && !r.mending {
+		if s.get() != nil && !s.fails && slices.Contains(r.nodes, s) && r.mayLose() && !r.healing {
 			r.kill(false, s)
 			r.putBack(s, old)
 			r.lost(s)
@@ -364,10 +364,10 @@ func aStep(rnd *rand.Rand) time.Duration {
 // stepClock sets the broker's clock wrong. After a large step ahead, the operator rebuilds the log in a while.
 func (r *run) stepClock(rnd *rand.Rand) string {
 	d := aStep(rnd)
-	r.broker.Jump(d)
+	r.broker.AdvanceClock(d)
 	if d > time.Minute {
 		r.after(aWhile(rnd), func() {
-			if !r.command && !r.mending {
+			if !r.command && !r.healing {
 				r.rebuild(rnd, rebuild.Options{Close: true}, func() { r.done.add("(time is set back)") })
 			}
 		})

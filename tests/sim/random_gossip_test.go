@@ -61,7 +61,7 @@ func (e *enemy) gossip() {
 			_, _ = transport.WriteTo(sealGossip(rnd, key, e.rumour(rnd, about, to)), to.host+":8402")
 			r.done.add("(false gossip)")
 		}
-		return r.mending
+		return r.healing
 	})
 }
 
@@ -69,7 +69,7 @@ func (e *enemy) gossip() {
 func (e *enemy) rumour(rnd *rand.Rand, about, to *slot) []byte {
 	incarnation := func(s *slot) []byte {
 		if n := s.get(); n != nil && rnd.IntN(5) > 0 { // each member hears it
-			return reflect.ValueOf(n).Elem().FieldByName("inc").Bytes()
+			return reflect.ValueOf(n).Elem().FieldByName("incarnation").Bytes()
 		}
 		return noise(rnd, len(dsv.Incarnation{}))
 	}

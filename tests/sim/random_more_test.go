@@ -39,7 +39,7 @@ func (r *run) planMoreFaults() {
 	for _, s := range schedule(r.random(3), *length, moreFaults) {
 		at += s.pause
 		r.after(at, func() {
-			if !r.mending {
+			if !r.healing {
 				r.do(s)
 			}
 		})
@@ -86,7 +86,7 @@ func (r *run) cutPowerAtCall(rnd *rand.Rand) string {
 	}
 	s.freezeIn = 1 + rnd.IntN(pick(rnd, []int{10, 40}))
 	s.atCommit = rnd.IntN(3) == 0
-	r.when(func() bool { return r.mending || s.freezeIn <= 0 }, func() {
+	r.when(func() bool { return r.healing || s.freezeIn <= 0 }, func() {
 		if s.freezeIn = 0; s.isFrozen() && s.get() != nil && !s.fails && slices.Contains(r.nodes, s) {
 			if r.kill(true, s); s.atCommit {
 				r.say("crash after a commit: %s", r.startLater(s, rnd))
@@ -181,7 +181,7 @@ func (r *run) hideTopicsAWhile(rnd *rand.Rand) string {
 	if r.after(d, show); rnd.IntN(3) > 0 { // the worst time
 		from := r.story.b.Len()
 		r.when(func() bool {
-			return r.mending || bytes.Contains(r.story.b.Bytes()[from:], []byte("has its state ready"))
+			return r.healing || bytes.Contains(r.story.b.Bytes()[from:], []byte("has its state ready"))
 		}, show)
 	}
 	r.calm = true

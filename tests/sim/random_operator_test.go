@@ -112,7 +112,7 @@ func (r *run) replaceMember(rnd *rand.Rand) string {
 	old, late, fresh := pick(rnd, r.nodes), pick(rnd, r.nodes), r.newcomer()
 	r.change(rnd, old, fresh, false)
 	if d := aWhile(rnd); rnd.IntN(2) == 0 && r.enemy == nil {
-		r.when(func() bool { return fresh.whole() || r.mending }, func() {
+		r.when(func() bool { return fresh.inSync() || r.healing }, func() {
 			r.cut(brokerHost, old.logHost, 2*d)
 			r.cut(brokerHost, late.logHost, d)
 		})
@@ -221,7 +221,7 @@ func (r *run) moveLog(rnd *rand.Rand) string {
 
 // allWell reports whether all processes are honest members, run, and have their shards.
 func (r *run) allWell() bool {
-	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() || s.fails || s.freezeIn > 0 || time.Now().Before(s.until) })
+	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.inSync() || s.fails || s.freezeIn > 0 || time.Now().Before(s.until) })
 }
 
 // deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:

@@ -128,7 +128,7 @@ type run struct {
 	cancel  context.CancelFunc
 
 	todo    []func() bool // each is called again and again, until it says that it is done
-	mending bool          // all faults end now
+	healing bool          // all faults end now
 
 	clockRefused atomic.Bool // A client has been told that the log is ahead.
 
@@ -232,7 +232,7 @@ func (r *run) play(faults func(*run)) {
 	}
 	faults(r)
 	r.say("all faults end")
-	r.mending = true
+	r.healing = true
 	r.until(10*time.Minute, "faults and commands have not ended", func() error {
 		if len(r.todo) > 0 {
 			return fmt.Errorf("%d are left", len(r.todo))
@@ -300,7 +300,7 @@ func (r *run) when(holds func() bool, f func()) {
 // after calls f in a while, or when all faults end.
 func (r *run) after(d time.Duration, f func()) {
 	at := time.Now().Add(d)
-	r.when(func() bool { return r.mending || !time.Now().Before(at) }, f)
+	r.when(func() bool { return r.healing || !time.Now().Before(at) }, f)
 }
 
 const followsLog = "it starts again to follow it"

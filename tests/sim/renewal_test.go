@@ -74,14 +74,14 @@ func TestNoEndedTokenReturns(t *testing.T) {
 func (r *renewalRun) play() {
 	r.setUp()
 	for range 14 {
-		mend := r.fault()
+		heal := r.fault()
 		for range 3 {
 			r.add()
 			r.act()
 			time.Sleep(time.Duration(r.rnd.IntN(8000)) * time.Millisecond)
 			r.check()
 		}
-		mend()
+		heal()
 		r.replay()
 		r.check()
 	}
@@ -122,7 +122,7 @@ func (r *renewalRun) setUp() {
 }
 
 // fault begins a fault, and returns what ends it.
-func (r *renewalRun) fault() (mend func()) {
+func (r *renewalRun) fault() (heal func()) {
 	order := r.rnd.Perm(len(r.nodes))
 	if r.rnd.IntN(2) == 0 {
 		split := func(change func(a, b string)) {
@@ -147,7 +147,7 @@ func (r *renewalRun) fault() (mend func()) {
 		r.start(order[0])
 		r.ready(order[0])
 		r.eventually(time.Minute, func() error {
-			if !r.nodes[order[0]].whole() {
+			if !r.nodes[order[0]].inSync() {
 				return fmt.Errorf("node %d is not whole", order[0])
 			}
 			return nil

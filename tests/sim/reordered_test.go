@@ -53,7 +53,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				for i, s := range w.nodes[:3] {
 					w.stopNode(i)
 					w.must(os.Rename(s.data, s.data+".unmounted"))
-					w.deposed.Store(new(w.nodes[:i+1]))
+					w.atStaleLeader.Store(new(w.nodes[:i+1]))
 					w.start(i)
 					time.Sleep(3 * time.Second)
 				}
@@ -65,7 +65,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				if w.nodes[0].replica().Inspector.Stats().Partitions[0].Begin > 0 {
 					w.t.Error("disks that lack their shards have confirmed a state")
 				}
-				w.deposed.Store(nil)
+				w.atStaleLeader.Store(nil)
 				for i, s := range w.nodes[:3] {
 					w.stopNode(i)
 					w.putBack(s, s.data+".unmounted")
@@ -73,7 +73,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				}
 				w.restartFor(20 * time.Second)
 
-				w.deposed.Store(&w.nodes)
+				w.atStaleLeader.Store(&w.nodes)
 				for _, s := range w.nodes {
 					w.net.Reset(s.logHost, brokerHost)
 				}
@@ -117,7 +117,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 				w.put(0, p, "precious")
 				time.Sleep(time.Minute)
 				if c.spares == 0 {
-					w.deposed.Store(new(w.nodes[3:]))
+					w.atStaleLeader.Store(new(w.nodes[3:]))
 					w.crash(3, true)
 					w.start(3)
 				}
@@ -127,7 +127,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 					w.must(w.changeMembers(ctx, io.Discard, membership.Change{New: spares[i].described()}))
 				}
 				for _, s := range spares {
-					w.deposed.Store(&spares)
+					w.atStaleLeader.Store(&spares)
 					w.nodes = append(w.nodes, s)
 					w.boot(s, false)
 				}
@@ -225,7 +225,7 @@ func (w *world) mirrorWithFirstCommitLast() (stop func()) {
 func (w *world) forkProducer() *kgo.Client {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return w.net.DialFrom("admin")(ctx, network, deposedHost+":9092")
+			return w.net.DialFrom("admin")(ctx, network, staleLeaderHost+":9092")
 		}))
 	w.must(err)
 	return cl

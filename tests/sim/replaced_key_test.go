@@ -42,9 +42,9 @@ func (h *trigger) Write(b []byte) (int, error) {
 }
 
 // replaceCompromisedKey replaces the second key, and returns what its attacker does: two records in the control topic of a later log.
-func replacedThief(w *world) func(generation int, makeTopics bool, level uint32) {
+func replaceCompromisedKey(w *world) func(generation int, makeTopics bool, level uint32) {
 	ctx := context.Background()
-	stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+	compromised, err := setup.OperatorKey(w.lay.OperatorKey(2))
 	w.must(err)
 	tool, key := w.openTool(io.Discard)
 	w.must(rekey.Replace(ctx, tool, key, ""))
@@ -66,7 +66,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 		defer l.Close()
 		fork := first
 		fork.Level, fork.Software = level, "dsv 9.9"
-		two, err := fork.Sign(stolen, first)
+		two, err := fork.Sign(compromised, first)
 		w.must(err)
 		for _, pb := range []*metapb.Config{one, two} {
 			w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control))
@@ -80,8 +80,8 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
 				w.put(0, core.Path("app", "K"), "v")
-				thief := replacedThief(w)
-				said := &trigger{on: "has closed the log", f: func() { thief(1, false, level) }}
+				attack := replaceCompromisedKey(w)
+				said := &trigger{on: "has closed the log", f: func() { attack(1, false, level) }}
 				w.t.Log("first run:", w.rebuildLog(said, rebuild.Options{Close: true}))
 				// The attacker does nothing more. docs/design/threats-keys.md: run it again with --close.
 				var err error
@@ -103,9 +103,9 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 	withTLS(t, func(w *world) {
 		ctx := context.Background()
 		w.put(0, core.Path("app", "K"), "v")
-		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+		compromised, err := setup.OperatorKey(w.lay.OperatorKey(2))
 		w.must(err)
-		replacedThief(w)
+		replaceCompromisedKey(w)
 		cfg := w.logConfig("thief", 1)
 		done := make(chan struct{})
 		said := &trigger{on: "has closed the log", f: func() {
@@ -123,11 +123,11 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 				})
 				first, _ := meta.Accept(meta.Config{}, all[0])
 				f2 := first
-				p2, _ := f2.Sign(stolen, first)
+				p2, _ := f2.Sign(compromised, first)
 				f3 := f2
-				p3, _ := f3.Sign(stolen, f2)
+				p3, _ := f3.Sign(compromised, f2)
 				doc := all[3].GetDocument()
-				p4 := &metapb.Config{Document: doc, Signature: proof.Sign(stolen, proof.Config, first.ClusterID, f3.Sum[:], doc)}
+				p4 := &metapb.Config{Document: doc, Signature: proof.Sign(compromised, proof.Config, first.ClusterID, f3.Sum[:], doc)}
 				for _, pb := range []*metapb.Config{p2, p3, p4} {
 					_ = recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control)
 				}
@@ -156,12 +156,12 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 2, func(w *world) {
 		ctx := context.Background()
-		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+		compromised, err := setup.OperatorKey(w.lay.OperatorKey(2))
 		w.must(err)
 		now := w.nodes[0].replica().Partitions.Config()
 		next := now
 		next.Salt = make([]byte, 16)
-		pb, err := next.Sign(stolen, now)
+		pb, err := next.Sign(compromised, now)
 		w.must(err)
 		l, err := commitlog.Open(ctx, w.logConfig("thief", 0))
 		w.must(err)
@@ -174,7 +174,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 			w.t.Error(err)
 		}
 		time.Sleep(5 * time.Second)
-		if w.nodes[0].replica().Partitions.ConfigOf(commitlog.Control).HasOperator(stolen) {
+		if w.nodes[0].replica().Partitions.ConfigOf(commitlog.Control).HasOperator(compromised) {
 			w.t.Error("the stolen key counts")
 		}
 	})

@@ -126,7 +126,7 @@ func TestLogoutsAndSeveralRolesOutlastARestore(t *testing.T) {
 	})
 }
 
-func TestARestoreEndsTheChildrenOfKeptTokens(t *testing.T) {
+func TestARestoreInvalidatesTheChildrenOfKeptTokens(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		ctx, parent := context.Background(), auth.NewToken()
 		s, err := auth.Issue(parent, auth.TokenRequest{Name: "kept", Prefixes: []string{"app"}, Verbs: []string{"read"}})

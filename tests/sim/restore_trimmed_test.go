@@ -183,7 +183,7 @@ func TestBackupsThatLackATrimmedShardAreNoSet(t *testing.T) {
 }
 
 // The newest three of four backups are no set, but an older snapshot has all its shards.
-func TestRestoreTakesTheStateThatHasItsShards(t *testing.T) {
+func TestRestoreTakesTheSnapshotThatHasItsShards(t *testing.T) {
 	long.Only(t)
 	withTrimStory(t, func(s *trimStory) {
 		s.limit("one", 1)

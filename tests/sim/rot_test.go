@@ -61,7 +61,7 @@ func (w *world) zeroShards(next func(*world)) {
 	if _ = n.Close(); why == nil {
 		w.t.Fatal("the node goes on")
 	}
-	away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)
+	away, _, err := disk.ParseRefusal("dsvnode: "+why.Error(), s.data)
 	w.must(err)
 	w.must(os.RemoveAll(away))
 	w.start(last)

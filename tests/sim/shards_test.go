@@ -45,7 +45,7 @@ func TestHelpersThatHaveNotJoined(t *testing.T) {
 
 // A node that hears neither the log nor the others does not know which shards it lacks. It must not count
 // when another one is to be removed for good.
-func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
+func TestANodeThatIsCutOffDoesNotCountAsInSync(t *testing.T) {
 	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

@@ -99,11 +99,11 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			return err
 		})
 	}
-	whole := func(count int) {
+	awaitInSync := func(count int) {
 		w.restartFor(2 * time.Second)
 		until("whole", func() error {
 			for _, s := range w.nodes[:count] {
-				if !s.whole() {
+				if !s.inSync() {
 					if r := s.replica(); r != nil {
 						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Health.Check(health.DelaysStart), r.Health.Check(health.LogDamaged), r.Inspector.Stats().Missing)
 					}
@@ -190,7 +190,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 				gone[victims[0]], victims = true, victims[1:]
 			}
 		}
-		whole(4)
+		awaitInSync(4)
 		put()
 	}
 	check := func(i int, must bool) {
@@ -231,9 +231,9 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 	}
 	w.healLog()
 	w.restartFor(5 * time.Second)
-	whole(5)
+	awaitInSync(5)
 	w.restartFor(70 * time.Second)
-	whole(5)
+	awaitInSync(5)
 	put()
 	time.Sleep(5 * time.Second)
 	for i := range 5 {

@@ -74,7 +74,7 @@ func (s *slot) replica() *replica.Replica {
 	return nil
 }
 
-func (s *slot) whole() bool {
+func (s *slot) inSync() bool {
 	r := s.replica()
 	return r != nil && r.Freshness.InSync()
 }
@@ -110,8 +110,8 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 		if to, _, _ := net.SplitHostPort(addr); to == brokerHost {
 			from = s.logHost
 		}
-		if some := w.deposed.Load(); some != nil && slices.Contains(*some, s) && addr == brokerHost+":9092" {
-			addr = deposedHost + ":9092"
+		if some := w.atStaleLeader.Load(); some != nil && slices.Contains(*some, s) && addr == brokerHost+":9092" {
+			addr = staleLeaderHost + ":9092"
 		}
 		c, err := w.net.DialFrom(from)(ctx, network, addr)
 		switch {
@@ -241,7 +241,7 @@ func (w *world) putBack(s *slot, from string) {
 }
 
 // staleLeaderHost has a stale leader of Kafka.
-const deposedHost = "10.0.2.9"
+const staleLeaderHost = "10.0.2.9"
 
 // stopNode ends a node as SIGTERM does.
 func (w *world) stopNode(i int) { w.must(w.nodes[i].take().Close()) }

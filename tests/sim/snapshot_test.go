@@ -64,7 +64,7 @@ func rollBack(w *world, catchUp string) {
 	}
 	w.healLog()
 	w.restartFor(20 * time.Second)
-	if stats := s.replica().Inspector.Stats(); !s.whole() || stats.Shards != 2 {
+	if stats := s.replica().Inspector.Stats(); !s.inSync() || stats.Shards != 2 {
 		w.t.Errorf("it has %d shards and misses %d, want those of K1", stats.Shards, stats.Missing)
 	}
 	w.stopNode(0)

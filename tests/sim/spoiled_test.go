@@ -97,7 +97,7 @@ func spoiled(w *world, follow int) {
 	}
 	w.eventually(5*time.Minute, func() error {
 		for _, s := range w.nodes {
-			if !s.whole() {
+			if !s.inSync() {
 				return fmt.Errorf("%s is not whole", s.id)
 			}
 		}

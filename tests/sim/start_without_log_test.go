@@ -51,8 +51,8 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 		for _, revoked := range []bool{true, false} {
 			withPartitions(t, 1, func(w *world) {
 				w.put(2, simPath("K1"), "value")
-				thief := auth.NewToken()
-				s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+				compromised := auth.NewToken()
+				s, err := auth.Issue(compromised, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 				w.must(err)
 				w.administer(s)
 				time.Sleep(20 * time.Second)
@@ -63,7 +63,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 					w.ready(i)
 				}
 				if revoked {
-					w.administer(auth.Revocation(thief.ID))
+					w.administer(auth.Revocation(compromised.ID))
 				}
 				time.Sleep(5 * time.Second)
 				w.cutLog()
@@ -79,7 +79,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 				for range 600 {
 					time.Sleep(50 * time.Millisecond)
 					for _, i := range back {
-						served[i] = w.nodes[i].takes(thief.Text()) || served[i]
+						served[i] = w.nodes[i].takes(compromised.Text()) || served[i]
 					}
 				}
 				for _, i := range back {
@@ -95,7 +95,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 }
 
 // newDiskTakesSnapshot starts a node on an empty disk, and returns as soon as it has the snapshot with which the log begins.
-func (w *world) newDiskTakesState(i int) {
+func (w *world) newDiskTakesSnapshot(i int) {
 	w.crash(i, true)
 	w.start(i)
 	for w.nodes[i].replica() == nil {
@@ -107,18 +107,18 @@ func (w *world) newDiskTakesState(i int) {
 func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 1, func(w *world) {
-		thief := auth.NewToken()
-		s, err := auth.Issue(thief, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+		compromised := auth.NewToken()
+		s, err := auth.Issue(compromised, auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
 		w.must(err)
 		w.administer(s)
 		w.must(w.rebuildLog(io.Discard, rebuild.Options{Close: true}))
 		w.restartFor(20 * time.Second)
-		w.administer(auth.Revocation(thief.ID))
+		w.administer(auth.Revocation(compromised.ID))
 		w.net.DelayBoth(host(4), brokerHost, 20*time.Millisecond)
-		w.newDiskTakesState(4)
+		w.newDiskTakesSnapshot(4)
 		w.cutLog()
 		time.Sleep(time.Minute)
-		if _, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), thief.Text()); err == nil {
+		if _, err := w.nodes[4].get().Gateway().Auth.Authenticate(context.Background(), compromised.Text()); err == nil {
 			w.t.Error("it takes a revoked token")
 		}
 		w.healLog()
@@ -135,7 +135,7 @@ func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 		for i := range w.nodes {
 			w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
 		}
-		w.newDiskTakesState(4)
+		w.newDiskTakesSnapshot(4)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sim.control.1", Err: kerr.NotLeaderForPartition, Count: -1})
 		time.Sleep(5 * time.Second)
 		if r := w.nodes[4].replica(); !r.Partitions.IsCurrentStore(0, "n5", r.Identity.ID()) || r.Partitions.ConfigOf(commitlog.Control).Generation > 0 {

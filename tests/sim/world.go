@@ -38,21 +38,21 @@ import (
 // world is the cluster and everything around it.
 type world struct {
 	options
-	t       *testing.T
-	dir     string
-	lay     setup.Layout
-	topo    setup.Topology
-	net     *memnet.Net
-	broker  *faults.Broker
-	moves   int                     // how often the log has gone to another broker
-	full    atomic.Bool             // the broker answers and takes no records
-	deposed atomic.Pointer[[]*slot] // these get to deposedHost when they dial the broker
-	log     *slog.Logger
-	logged  func(slog.Value) // if set, it sees each part of each line, at all levels
-	token   dsv.Secret
-	nodes   []*slot
-	keepers sync.WaitGroup
-	stop    context.CancelFunc
+	t             *testing.T
+	dir           string
+	lay           setup.Layout
+	topo          setup.Topology
+	net           *memnet.Net
+	broker        *faults.Broker
+	moves         int                     // how often the log has gone to another broker
+	full          atomic.Bool             // the broker answers and takes no records
+	atStaleLeader atomic.Pointer[[]*slot] // these get to staleLeaderHost when they dial the broker
+	log           *slog.Logger
+	logged        func(slog.Value) // if set, it sees each part of each line, at all levels
+	token         dsv.Secret
+	nodes         []*slot
+	keepers       sync.WaitGroup
+	stop          context.CancelFunc
 }
 
 const brokerHost = "10.0.2.1"

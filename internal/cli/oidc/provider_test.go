@@ -17,7 +17,7 @@ import (
 
 func start(t *testing.T) (*issuer.Issuer, oidc.Config) {
 	i := issuer.Start(t)
-	i.ServePerson(issuer.Claims{"sub": "bea"})
+	i.ServeUser(issuer.Claims{"sub": "bea"})
 	cfg := oidc.Config{URL: i.URL, ClientID: "dsv", CAFile: filepath.Join(t.TempDir(), "ca.pem")}
 	if err := os.WriteFile(cfg.CAFile, []byte(i.CA), 0o600); err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func TestNewLogLostWhileAllLoadItsSnapshots(t *testing.T) {
 		a, k, ctx := newApart(t), core.Path("app", "K"), t.Context()
 		var settings []*metapb.Chunk
 		a.Must(a.reports()[4].source.Rows(ctx, recovery.Snapshot, commitlog.Control, func(p *metapb.Chunk) error { settings = append(settings, p); return nil }))
-		a.Tick(commitlog.Control)
+		a.AppendBarrier(commitlog.Control)
 		time.Sleep(time.Second)
 		for i := range 4 {
 			a.CutLog(i)
@@ -79,7 +79,7 @@ func TestTrustIsNeverIgnored(t *testing.T) {
 		a := newApart(t)
 		time.Sleep(time.Second)
 		a.snap(4)
-		lost := a.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "FIRST", Value: "v"}).Stage(0, 1, 2, 3).CommitRecord()
+		lost := a.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "FIRST", Value: "v"}).PrepareAt(0, 1, 2, 3).CommitRecord()
 		_, err := a.Nodes[0].Put(core.Path("app", "SECOND"), "v")
 		a.Must(err)
 		time.Sleep(time.Second)

@@ -53,7 +53,7 @@ func (r *attacked) replaceKey() ed25519.PrivateKey {
 	pub, key, _ := ed25519.GenerateKey(nil)
 	next := r.Config()
 	next.Operators = [][]byte{next.Operators[0], pub}
-	r.Enforce(next, commitlog.Control, 0)
+	r.ActivateConfig(next, commitlog.Control, 0)
 	time.Sleep(5 * time.Second)
 	return key
 }
@@ -83,12 +83,12 @@ func (r *attacked) replaceBehind(n *core.Node) {
 	r.replaceKey()
 	l := r.OpenLog("tool", dsv.NewIncarnation())
 	defer l.Close()
-	for i, after, begin := 0, r.Tick(0), int64(0); begin <= after; i++ {
+	for i, after, begin := 0, r.AppendBarrier(0), int64(0); begin <= after; i++ {
 		for range 30 {
-			r.Tick(0)
+			r.AppendBarrier(0)
 		}
 		time.Sleep(time.Second)
-		if begin, _ = faults.Begin(r.t.Context(), l, 0); i > 100 {
+		if begin, _ = faults.FirstOffset(r.t.Context(), l, 0); i > 100 {
 			r.t.Fatal("the log is not trimmed")
 		}
 	}
@@ -96,7 +96,7 @@ func (r *attacked) replaceBehind(n *core.Node) {
 	r.Must(err)
 	n.Start()
 	time.Sleep(30 * time.Second)
-	r.Hear(15)
+	r.ExchangeInfo(15)
 }
 
 // higherLog writes a whole log with a higher number and an empty state.
@@ -264,7 +264,7 @@ func TestNoNodeTakesASnapshotOfAShorterHistory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			attack(t, func(r *attacked) {
 				r.replaceKey()
-				r.Enforce(r.Config(), commitlog.Control, 0)
+				r.ActivateConfig(r.Config(), commitlog.Control, 0)
 				time.Sleep(5 * time.Second)
 				for i := range r.Nodes {
 					r.CutLog(i)

@@ -37,7 +37,7 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 					for i := c.read; i < 5; i++ {
 						a.CutLog(i)
 					}
-					a.CutShort(func() {
+					a.RollBackLog(func() {
 						a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 						a.Must(writeOp(n1, t, k, dsv.OpDestroy, 1))
 						time.Sleep(time.Second)

@@ -28,7 +28,7 @@ import (
 // reportsOf are the answers of all nodes to the command.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.Partitions.StopOf}, Host: n.AsHost()}
+		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotInSync: true, Stops: n.Rep.Partitions.StopOf}, Host: n.AsHost()}
 		r, err := s.Report()
 		out = append(out, &reported{Client: recovery.Client{ID: n.ID}, Report: r, err: err, source: &s})
 	}
@@ -75,7 +75,7 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		for i := 2; i < 5; i++ {
 			c.CutLog(i)
 		}
-		c.CutShort(func() {
+		c.RollBackLog(func() {
 			c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(k, "acknowledged"); return err })
 			time.Sleep(time.Second)
 		})
@@ -115,7 +115,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		if !c.Nodes[0].Rep.Health.Has(health.LogDamaged) {
 			t.Fatal("the control topic is not damaged")
 		}
-		c.Enforce(c.Config().AddMember("n6", make([]byte, 32)), commitlog.Control, 0)
+		c.ActivateConfig(c.Config().AddMember("n6", make([]byte, 32)), commitlog.Control, 0)
 		time.Sleep(5 * time.Second)
 		r, _ := closeCore(c)
 		if _, _, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), true); err != nil {
@@ -132,7 +132,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 // loseASetting has Kafka lose the last record of the control topic.
 func loseASetting(c *core.Cluster) {
 	time.Sleep(time.Second)
-	c.CutShort(func() {
+	c.RollBackLog(func() {
 		time.Sleep(5 * time.Second)
 		c.Grant("x", auth.Read, "")
 		time.Sleep(10 * time.Second)
@@ -143,21 +143,21 @@ func loseASetting(c *core.Cluster) {
 // Three new members read a spoiled log. They neither stop the others nor give the snapshot for a new log.
 func TestOutvotedNodesDoNotWin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Disk: true, Nodes: 8, Strangers: 3})
+		c := core.New(t, core.Options{Disk: true, Nodes: 8, NonMembers: 3})
 		k := core.Path("app", "K")
 		w, err := c.Nodes[0].Put(k, "acknowledged")
 		c.Must(err)
-		c.Tick(0)
+		c.AppendBarrier(0)
 		time.Sleep(time.Second)
-		c.Spoil("test.log", w.Position.Offset)
+		c.CorruptLogRecord("test.log", w.Position.Offset)
 		time.Sleep(10 * time.Second)
 		for _, n := range c.Nodes[5:] {
-			c.Enforce(c.Invite(n), commitlog.Control, 0)
+			c.ActivateConfig(c.ConfigWithMember(n), commitlog.Control, 0)
 		}
 		for _, n := range c.Nodes[5:] {
 			n.Start()
 			time.Sleep(3 * time.Second)
-			c.Hear(3)
+			c.ExchangeInfo(3)
 		}
 		_, err = c.Nodes[0].Gateway.Secrets.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
 		c.Must(err)
@@ -181,9 +181,9 @@ func TestRevocationBesideLoss(t *testing.T) {
 		loseASetting(c)
 		n.Start()
 		n.Ready()
-		c.Hear(2)
+		c.ExchangeInfo(2)
 		_, _, err := n.Rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
-		c.Hear(10)
+		c.ExchangeInfo(10)
 		r, out := closeCore(c)
 		_, from, _, err2 := r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		c.Must(err2)
@@ -201,16 +201,16 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		fresh, _, _ := ed25519.GenerateKey(nil)
 		next := c.Config()
 		next.Operators = [][]byte{next.Operators[0], pub}
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		loseASetting(c)
 		next = c.Config()
 		next.Operators = [][]byte{next.Operators[0], fresh}
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		for _, n := range c.Nodes {
 			n.Stop()
 			n.Start()
 			n.Ready()
-			c.Hear(3)
+			c.ExchangeInfo(3)
 		}
 		tok := auth.NewToken()
 		s, err := auth.Issue(tok, auth.TokenRequest{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})

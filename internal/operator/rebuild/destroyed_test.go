@@ -33,8 +33,8 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		c := core.New(t, core.Options{})
 		one := &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(uint32(1)), MayDestroy: true}}
 		put := func(key string) core.Op { return core.Op{Kind: metapb.OpKind_PUT, Key: key, Value: "v", Options: one} }
-		write := func(h *core.Hand, stageAt ...int) {
-			offset := h.Stage(stageAt...).Commit()
+		write := func(h *core.ManualTxn, stageAt ...int) {
+			offset := h.PrepareAt(stageAt...).Commit()
 			for _, n := range c.Nodes {
 				n.Applied(0, offset)
 			}

@@ -25,7 +25,7 @@ func cutShort(t *testing.T) *apart {
 	for i := 2; i < 5; i++ {
 		a.CutLog(i)
 	}
-	a.CutShort(func() {
+	a.RollBackLog(func() {
 		a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "acknowledged"); return err })
 		time.Sleep(time.Second)
 	})
@@ -119,7 +119,7 @@ func (a *apart) goOn(nodes ...int) {
 	for _, i := range nodes {
 		for rep := a.Nodes[i].Rep; rep.Inspector.Stats().Staged > 0 && !rep.Partitions.StopOf(0).Stopped(); time.Sleep(time.Second) {
 			same := &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
-			a.Nodes[i].Tell(same, same)
+			a.Nodes[i].ObserveInfo(same, same)
 		}
 	}
 }

@@ -134,7 +134,7 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 		a.Must(err)
 		time.Sleep(2 * time.Second)
 		for i := range 3 {
-			a.Tick(commitlog.Control) // needs the log key only
+			a.AppendBarrier(commitlog.Control) // needs the log key only
 			time.Sleep(200 * time.Millisecond)
 			a.CutLog(i)
 		}

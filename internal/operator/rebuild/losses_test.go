@@ -74,7 +74,7 @@ func TestRebuildComparesRows(t *testing.T) {
 		put("SAFE")
 		before = rowsOf(c.Nodes[0])
 		c.Nodes[4].Stop()
-		c.CutShort(func() {
+		c.RollBackLog(func() {
 			put("OLD")
 			_, token = c.Grant("x", auth.Read, "")
 			time.Sleep(time.Second)
@@ -85,7 +85,7 @@ func TestRebuildComparesRows(t *testing.T) {
 		})
 		c.Nodes[4].Start()
 		for range 40 {
-			c.Tick(0)
+			c.AppendBarrier(0)
 		}
 		time.Sleep(10 * time.Second)
 		far = rowsOf(c.Nodes[4])

@@ -17,7 +17,7 @@ func TestMovesAreFollowedInTheNewestBackupThatCanBeRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		write := func(op core.Op) int64 {
-			offset := c.Begin("app", op).All()
+			offset := c.Begin("app", op).PrepareAndCommit()
 			for _, n := range c.Nodes {
 				n.Applied(0, offset)
 			}
@@ -53,8 +53,8 @@ func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
 		c := core.New(t, core.Options{})
 		writeAt := func(asked int64, ns string, ops ...core.Op) int64 {
 			h := c.Begin(ns, ops...)
-			h.AskedAt = asked
-			offset := h.All()
+			h.RequestedAt = asked
+			offset := h.PrepareAndCommit()
 			for _, n := range c.Nodes {
 				n.Applied(0, offset)
 			}

@@ -149,10 +149,10 @@ func TestDecoysInABackup(t *testing.T) {
 				_, err := a.Nodes[0].Put(k, v)
 				a.Must(err)
 			}
-			a.Tick(0)
+			a.AppendBarrier(0)
 			time.Sleep(time.Minute)
 			a.snap(1)
-			a.Tick(0) // no secret changes between the backups
+			a.AppendBarrier(0) // no secret changes between the backups
 			time.Sleep(time.Second)
 			nodes := a.stopAll()
 			var decoys []*metapb.Row

@@ -25,12 +25,12 @@ func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
 		}
 		w, err := c.Nodes[0].Put(k, "acknowledged")
 		c.Must(err)
-		c.Spoil("test.log", w.Position.Offset)
+		c.CorruptLogRecord("test.log", w.Position.Offset)
 		for i := 1; i < 5; i++ {
 			c.HealLog(i)
 		}
 		time.Sleep(40 * time.Second)
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		r, out := closeCore(c)
 		_, from, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: a change of app:K") {
@@ -51,7 +51,7 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 		r, out := closeCore(c)
 		var nodes []*reported
 		for i, n := range c.Nodes {
-			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: core.OutvotedIf(func(dsv.Partition) bool { return i < 4 })}, Host: core.Follows(false)}
+			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotInSync: true, Stops: core.OutvotedIf(func(dsv.Partition) bool { return i < 4 })}, Host: core.Follows(false)}
 			report, err := s.Report()
 			nodes = append(nodes, &reported{Client: recovery.Client{ID: n.ID}, Report: report, err: err, source: &s})
 		}

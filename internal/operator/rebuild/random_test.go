@@ -82,7 +82,7 @@ func (f *forking) play() {
 	}
 	for range f.IntN(3) {
 		f.deafen(f.IntN(5))
-		f.CutShort(func() {
+		f.RollBackLog(func() {
 			f.change(f.IntN(4))
 			f.deafen(f.IntN(3))
 			f.change(f.IntN(2))

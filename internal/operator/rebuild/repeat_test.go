@@ -24,7 +24,7 @@ func TestNoRepeatedAnswerFromADamagedLog(t *testing.T) {
 		for i := 2; i < 5; i++ {
 			a.CutLog(i)
 		}
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := put("new"); return err })
 			time.Sleep(time.Second)
 		})

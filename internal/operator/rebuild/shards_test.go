@@ -24,7 +24,7 @@ func TestAMissingShardAtANodeThatWentNoFurther(t *testing.T) {
 		a.Cut(0, 4)
 		a.CutLog(2)
 		a.CutLog(3)
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 			time.Sleep(time.Second)
 		})
@@ -63,7 +63,7 @@ func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
 			for i := 1; i < 4; i++ {
 				a.CutLog(i)
 			}
-			a.CutShort(func() {
+			a.RollBackLog(func() {
 				a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 				_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
 				a.Must(err)
@@ -106,7 +106,7 @@ func TestAStagedDestroyIsNoShard(t *testing.T) {
 		a.CutLog(3)
 		a.CutLog(4)
 		a.Cut(0, 2)
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 			time.Sleep(200 * time.Millisecond)
 			n2 := a.Nodes[1]

@@ -94,7 +94,7 @@ func TestTrustInAllKeepsAWriteBesideBarriers(t *testing.T) {
 		for i := 2; i < 5; i++ {
 			a.CutLog(i)
 		}
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "acknowledged"); return err })
 			time.Sleep(time.Second)
 		})

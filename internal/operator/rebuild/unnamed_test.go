@@ -56,7 +56,7 @@ func TestADeletedSecretNeedsShards(t *testing.T) {
 			a.Nodes[2].Stop()
 			a.CutLog(3)
 			a.CutLog(4)
-			a.CutShort(func() {
+			a.RollBackLog(func() {
 				a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 				a.Must(writeOp(n1, t, k, dsv.OpDestroy, 1))
 				a.Must(writeOp(n1, t, k, dsv.OpDelete))
@@ -93,8 +93,8 @@ func TestThreeForksHaveAWayOut(t *testing.T) {
 		a.CutLog(2)
 		a.CutLog(3)
 		a.CutLog(4)
-		a.CutShort(func() { put(0, "A"); a.CutLog(0); a.CutLog(1) })
-		a.CutShort(func() {
+		a.RollBackLog(func() { put(0, "A"); a.CutLog(0); a.CutLog(1) })
+		a.RollBackLog(func() {
 			for i := 2; i < 4; i++ {
 				a.ResetLog(i)
 				a.HealLog(i)

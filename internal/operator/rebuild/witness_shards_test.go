@@ -24,7 +24,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 		a.Nodes[2].Stop()
 		a.CutLog(3)
 		a.CutLog(4)
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 			_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
 			a.Must(err)
@@ -74,7 +74,7 @@ func TestAMissingShardDoesNotCount(t *testing.T) {
 		a.Cut(0, 2)
 		a.CutLog(3)
 		a.CutLog(4)
-		a.CutShort(func() {
+		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "new"); return err })
 			time.Sleep(5 * time.Second)
 			for _, n := range a.Nodes[:3] { // with the broker's machine

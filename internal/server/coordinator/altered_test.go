@@ -77,7 +77,7 @@ func TestStatusOfABacklog(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		busy, err := c.Nodes[0].Store.Begin(ctx, store.ReadWrite)
 		c.Must(err)
-		c.Tick(commitlog.Control)
+		c.AppendBarrier(commitlog.Control)
 		if s := stateOfFirst(c); s.State == dsv.Healthy || len(s.Members[1].MustRun) == 0 || !strings.Contains(fmt.Sprint(s.Alarms), "behind") {
 			t.Errorf("%s, %q", s.State, s.Alarms)
 		}
@@ -97,9 +97,9 @@ func TestStatusOfNodesThatAuthorizeNobody(t *testing.T) {
 		c.CutLog(3)
 		c.CutLog(4)
 		c.Grant("new", auth.Read, "app")
-		c.Hear(10)
+		c.ExchangeInfo(10)
 		c.Nodes[2].Stop()
-		c.Hear(5)
+		c.ExchangeInfo(5)
 		_, err := get(c.Nodes[0], dsv.ReadOptions{})
 		if s := stateOfFirst(c); err == nil || s.State != dsv.Unavailable {
 			t.Errorf("a read gets %v, and status says %s: %q", err, s.State, s.Why)

@@ -51,7 +51,7 @@ func TestABatchSharesMessagesFromItsLevel(t *testing.T) {
 			read := storeForBatch(t, c, peer.MaxBatch+2)
 			var messages atomic.Int32
 			for _, n := range c.Nodes {
-				n.Sees.Set(func(kind byte, _ []byte) {
+				n.OnRequest.Set(func(kind byte, _ []byte) {
 					if kind == kindFetchBatch {
 						messages.Add(1)
 					}
@@ -71,7 +71,7 @@ func TestABatchWithFaultyHolders(t *testing.T) {
 		type fault func(shards [][]byte) [][]byte
 		with := func(faults ...fault) error {
 			for i, change := range faults {
-				c.Nodes[1+i].Lie.Set(func(kind byte, b []byte) []byte {
+				c.Nodes[1+i].AlterResponse.Set(func(kind byte, b []byte) []byte {
 					m := new(wire.FetchResponse)
 					if kind != kindFetchBatch || change == nil || wire.Unmarshal(b, m, 0) != nil {
 						return b

@@ -15,7 +15,7 @@ import (
 var largeValue = strings.Repeat("v", 64<<10)
 
 // beginWithBLAKE3 begins a create of K as a gateway without SHA instructions would.
-func beginWithBLAKE3(c *core.Cluster) *core.Hand {
+func beginWithBLAKE3(c *core.Cluster) *core.ManualTxn {
 	h := c.Begin("app", create("K", largeValue))
 	h.Alter(0, func(_ int, encoded []byte) { encoded[0] = byte(shard.BLAKE3) })
 	return h
@@ -23,17 +23,17 @@ func beginWithBLAKE3(c *core.Cluster) *core.Hand {
 
 func TestBLAKE3NeedsItsLevel(t *testing.T) {
 	bubble(t, core.Options{Level: meta.BLAKE3Level - 1}, func(t *testing.T, c *core.Cluster) {
-		kind(t, "a stage", beginWithBLAKE3(c).TryStage(1), dsv.KindInvalid)
+		kind(t, "a stage", beginWithBLAKE3(c).TryPrepareAt(1), dsv.KindInvalid)
 		put(t, c.Nodes[0], "K", largeValue)
 	})
 }
 
 func TestBLAKE3ShardsAreReadAndRepaired(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
-		h := beginWithBLAKE3(c).Stage(0, 1, 2, 3)
+		h := beginWithBLAKE3(c).PrepareAt(0, 1, 2, 3)
 		h.Commit()
 		c.Eventually(time.Minute, func() error {
-			if a, err := h.Answer(4, 0); len(a.Shard) == 0 {
+			if a, err := h.Fetch(4, 0); len(a.Shard) == 0 {
 				return fmt.Errorf("n5 has no shard: %v", err)
 			}
 			return nil

@@ -47,13 +47,13 @@ func (b *sharedBuffer) Write(p []byte) (int, error) { b.Lock(); defer b.Unlock()
 func TestPostponedRepair(t *testing.T) {
 	long.Only(t)
 	log := new(sharedBuffer)
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, Log: log}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Repair: true, Log: log}, func(t *testing.T, c *core.Cluster) {
 		c.Nodes[4].Stop()
 		put(t, c.Nodes[0], "K", "v")
 		c.Nodes[1].Wipe()
-		next, _, err := c.Invite(c.Nodes[5]).AssignLearners("n2", "n6")
+		next, _, err := c.ConfigWithMember(c.Nodes[5]).AssignLearners("n2", "n6")
 		c.Must(err)
-		c.Enforce(next.RemoveMember("n2"), 0, commitlog.Control)
+		c.ActivateConfig(next.RemoveMember("n2"), 0, commitlog.Control)
 		c.Nodes[2].Wipe()
 		c.Nodes[2].Start()
 		c.Nodes[4].Start()
@@ -83,7 +83,7 @@ func TestShardsOfALongHistory(t *testing.T) {
 		for i := range 100 {
 			put(t, n, "K", strings.Repeat("v", i+1))
 		}
-		c.AllHold(path("K").NS, 100)
+		c.WaitShards(path("K").NS, 100)
 		c.Net.DelayBoth(n.Host, c.Nodes[4].Host, 30*time.Millisecond)
 		got, err := n.Gateway.Secrets.Shards(ctx, n.Session(), path("K"))
 		c.Must(err)
@@ -98,7 +98,7 @@ func TestQueriesAboutShardsTakeAShare(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", strings.Repeat("v", dsv.MaxValue))
-		c.AllHold(path("K").NS, 1)
+		c.WaitShards(path("K").NS, 1)
 		c.Net.DelayBoth(n.Host, c.Nodes[4].Host, 100*time.Millisecond)
 		began := time.Now()
 		var wg sync.WaitGroup

@@ -12,7 +12,7 @@ import (
 func TestABusyNodePassesAHungHolder(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		c.AllHold(path("K").NS, 1)
+		c.WaitShards(path("K").NS, 1)
 		delayedReads := func() (delayed int) {
 			for range 25 {
 				l := reading(c.Nodes[0], dsv.ReadOptions{})

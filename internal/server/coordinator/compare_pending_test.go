@@ -11,7 +11,7 @@ func TestAnUpdateBesideAPendingWriteTakesOneRecord(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		first := put(t, n, "K", "A")
-		c.Begin("app", update("K", "B")).Stage(0, 1, 2, 3, 4)
+		c.Begin("app", update("K", "B")).PrepareAt(0, 1, 2, 3, 4)
 		out, err := send(n, dsv.OpUpdate, n.Session(), write("K", "A"))
 		if err != nil || out.Unchanged || out.Version != 2 {
 			t.Fatalf("%+v, %v", out, err)

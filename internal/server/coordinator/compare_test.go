@@ -25,7 +25,7 @@ func TestSpoiledRevocation(t *testing.T) {
 		at := c.Append(commitlog.Control, c.Signed(auth.Revocation(id)))
 		c.Grant("later", auth.Read, "x")
 		time.Sleep(time.Second)
-		c.Spoil("control", at)
+		c.CorruptLogRecord("control", at)
 		n := c.Nodes[0]
 		n.Wipe()
 		n.Start()
@@ -33,7 +33,7 @@ func TestSpoiledRevocation(t *testing.T) {
 		if !n.Rep.Partitions.Tokens().Has(id) {
 			t.Fatal("the revocation was not spoiled")
 		}
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		if _, err := n.Gateway.Auth.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Freshness.InSync() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
@@ -53,7 +53,7 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 		is := func(state string, margin int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				c.Hear(1)
+				c.ExchangeInfo(1)
 				s, err := gw.Cluster.Status(ctx, n.Session())
 				if mayStop := len(s.Members[1].MustRun) == 0; s.State != state || s.Margin != margin || mayStop != (state == dsv.Healthy) {
 					return fmt.Errorf("%s, margin %d, %q, n2 may stop: %v", s.State, s.Margin, s.Why, mayStop)
@@ -83,9 +83,9 @@ func TestSpoiledAndPadded(t *testing.T) {
 			n := c.Nodes[0]
 			w, err := n.Put(core.Path("app", "K"), "v")
 			c.Must(err)
-			c.Tick(0)
+			c.AppendBarrier(0)
 			time.Sleep(time.Second)
-			c.Spoil("test.log", w.Position.Offset)
+			c.CorruptLogRecord("test.log", w.Position.Offset)
 			n.Wipe()
 			n.Start()
 			n.Ready()
@@ -94,9 +94,9 @@ func TestSpoiledAndPadded(t *testing.T) {
 				c.CutLog(i)
 			}
 			for range pad {
-				c.Tick(0)
+				c.AppendBarrier(0)
 			}
-			if c.Hear(1); n.Rep.Freshness.InSync() || pad == 1 && n.Rep.Partitions.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Freshness.InSync() {
+			if c.ExchangeInfo(1); n.Rep.Freshness.InSync() || pad == 1 && n.Rep.Partitions.StopOf(0).Reason != state.Outvoted || !c.Nodes[1].Rep.Freshness.InSync() {
 				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Freshness.InSync(), n.Rep.Partitions.StopOf(0).Reason == state.Outvoted, c.Nodes[1].Rep.Freshness.InSync())
 			}
 		})
@@ -110,7 +110,7 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 		n := c.Nodes[0]
 		_, err := n.Put(core.Path("app", "A"), "v")
 		c.Must(err)
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		c.CutLog(0)
 		for i := 1; i < 5; i++ {
 			c.Cut(0, i)
@@ -123,7 +123,7 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 			c.Heal(0, i)
 		}
 		for s := range 15 {
-			c.Hear(1)
+			c.ExchangeInfo(1)
 			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Freshness.Current() && n.Rep.Freshness.InSync() {
 				t.Errorf("second %d: current and whole without K", s)
 			}
@@ -144,7 +144,7 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 		c.Must(err)
 		time.Sleep(time.Second)
 		for at := range w.Position.Offset {
-			c.Spoil("test.log-1", at+1)
+			c.CorruptLogRecord("test.log-1", at+1)
 		}
 		n.Wipe()
 		n.Start()
@@ -153,11 +153,11 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 			c.CutLog(i)
 		}
 		for range 300 { // so that the heads never meet
-			c.Tick(1)
+			c.AppendBarrier(1)
 		}
 		for range 2 {
 			for range 12 {
-				if c.Hear(1); n.Rep.Freshness.InSync() {
+				if c.ExchangeInfo(1); n.Rep.Freshness.InSync() {
 					t.Fatal("it counts as whole, and has no shard")
 				}
 			}
@@ -178,10 +178,10 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			n := c.Nodes[0]
 			w, err := n.Put(core.Path("app", "K"), "v")
 			c.Must(err)
-			if c.Hear(2); !n.Rep.Sync.Confirmed() {
+			if c.ExchangeInfo(2); !n.Rep.Sync.Confirmed() {
 				t.Error("a healthy node is not confirmed")
 			}
-			c.Spoil("test.log", w.Position.Offset)
+			c.CorruptLogRecord("test.log", w.Position.Offset)
 			for _, fresh := range c.Nodes[:2] {
 				fresh.Wipe()
 				fresh.Start()
@@ -194,9 +194,9 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 				}
 			}
 			for range 300 { // so that the heads never meet
-				c.Tick(0)
+				c.AppendBarrier(0)
 			}
-			if c.Hear(3); !apart && n.Rep.Freshness.InSync() || n.Rep.Sync.Confirmed() {
+			if c.ExchangeInfo(3); !apart && n.Rep.Freshness.InSync() || n.Rep.Sync.Confirmed() {
 				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Freshness.InSync(), n.Rep.Sync.Confirmed())
 			}
 		})
@@ -207,13 +207,13 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 func TestNodesThatLagLeaveTheOthersInSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		c.NoPulls.Store(true)
 		c.CutLog(2)
 		c.CutLog(3)
 		for range 30 {
-			c.Tick(0)
-			c.Hear(1)
+			c.AppendBarrier(0)
+			c.ExchangeInfo(1)
 		}
 		if !c.Nodes[0].Rep.Freshness.InSync() || c.Nodes[3].Rep.Freshness.InSync() {
 			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Freshness.InSync(), c.Nodes[3].Rep.Freshness.InSync())

@@ -51,7 +51,7 @@ func TestCompromisedMachines(t *testing.T) {
 			c.Must(err)
 			c.Nodes[old].Stop()
 			next = next.RemoveCompromised(c.Nodes[old].ID)
-			c.Enforce(next, commitlog.Control, 0)
+			c.ActivateConfig(next, commitlog.Control, 0)
 			c.Eventually(time.Minute, func() error {
 				for _, n := range c.Nodes {
 					if n.Rep != nil && slices.Contains(next.Members, n.ID) && (n.Rep.Partitions.Config().Epoch < c.Config().Epoch || !n.Rep.Freshness.InSync()) {

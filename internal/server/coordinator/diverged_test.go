@@ -24,7 +24,7 @@ import (
 func TestLogGone(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.RecreateTopic(0)
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
@@ -58,15 +58,15 @@ func TestHoldersFollowANewerLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.CutLog(0)
 		time.Sleep(2 * time.Second)
 		if _, err := get(n, dsv.ReadOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for _, m := range c.Nodes[1:4] { // of any k holders, one is among them
-			m.Lie.Set(func(kind byte, answer []byte) []byte {
+			m.AlterResponse.Set(func(kind byte, answer []byte) []byte {
 				if kind != 3 { // Fetch
 					return answer
 				}
@@ -94,7 +94,7 @@ func TestDivergedPartition(t *testing.T) {
 		}
 		_, err := n.Put(sound, "v")
 		c.Must(err)
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.LoseRecords(p)
 		uses := func(n *core.Node, path dsv.Path) map[string]error {
 			s, errs := n.Session(), map[string]error{}
@@ -147,15 +147,15 @@ func TestShortLogProvesNothing(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n, late := c.Nodes[0], c.Nodes[4]
 		put(t, n, "K", "old")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		late.Stop()
-		c.CutShort(func() {
+		c.RollBackLog(func() {
 			c.Eventually(time.Minute, func() error {
 				_, err := send(n, dsv.OpPut, n.Session(), write("K", "new"))
 				return err
 			})
 			put(t, n, "L", "new")
-			c.SettledBut(time.Minute, 4)
+			c.WaitSettledExcept(time.Minute, 4)
 		})
 		for _, m := range c.Nodes[:4] {
 			c.Eventually(time.Minute, func() error {
@@ -170,7 +170,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		index := func() error { _, err := head(late, dsv.ReadOptions{Consistency: dsv.Index}); return err }
 		said := &wire.Info{Settings: late.Rep.Partitions.Tokens().Revision(), Partitions: []*wire.PartitionStatus{{Lost: true}}}
 		other := &wire.Info{Partitions: []*wire.PartitionStatus{{Lost: true, Offset: dsv.LogPlaces}}}
-		if late.Tell(said, said, other); index() != nil {
+		if late.ObserveInfo(said, said, other); index() != nil {
 			t.Error("two nodes stop the partition, and they could lie")
 		}
 		for name, read := range map[string]func() error{
@@ -186,7 +186,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Partitions.StopOf(0).Reason == state.RecordsLost {
+		if late.ObserveInfo(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Partitions.StopOf(0).Reason == state.RecordsLost {
 			t.Error("it goes on, or says of itself what it only heard")
 		}
 	})
@@ -196,19 +196,19 @@ func TestShortLogProvesNothing(t *testing.T) {
 func TestLostRecordsWereReplaced(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
-		c.CutShort(func() {
+		c.RollBackLog(func() {
 			c.Eventually(time.Minute, func() error {
 				_, err := send(c.Nodes[0], dsv.OpPut, c.Nodes[0].Session(), write("K", "new"))
 				return err
 			})
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 			for _, n := range c.Nodes {
 				n.Stop()
 			}
 		})
 		time.Sleep(time.Second) // A node recognizes its last record by its time, which a bubble need not advance.
 		for range 30 {
-			c.Tick(0)
+			c.AppendBarrier(0)
 		}
 		for _, n := range c.Nodes {
 			n.Start()
@@ -229,7 +229,7 @@ func TestLostRecordsWereReplaced(t *testing.T) {
 func TestDivergedSettings(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.LoseRecords(commitlog.Control)
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
@@ -240,7 +240,7 @@ func TestDivergedSettings(t *testing.T) {
 					return nil
 				})
 				n.Ready()
-				n.Tell(make([]*wire.Info, 3)...)
+				n.ObserveInfo(make([]*wire.Info, 3)...)
 				if _, err := n.Gateway.Auth.Authenticate(ctx, c.Token); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 					t.Errorf("%s, %s, while three read on: %v", n.ID, when, err)
 				}
@@ -256,7 +256,7 @@ func TestDivergedSettings(t *testing.T) {
 				if info, err := n.Peers.Info(ctx, c.Nodes[(slices.Index(c.Nodes, n)+1)%len(c.Nodes)].ID); err != nil || !info.SettingsStopped {
 					t.Errorf("%s: another node does not tell that its settings have stopped: %v", when, err)
 				}
-				n.Tell(make([]*wire.Info, 2)...)
+				n.ObserveInfo(make([]*wire.Info, 2)...)
 			}
 			for _, n := range c.Nodes {
 				if _, err := n.Gateway.Auth.Authenticate(ctx, c.Token); err != nil {
@@ -285,10 +285,10 @@ func TestDivergedSettings(t *testing.T) {
 func TestRevocationNamesStoppedSettings(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		_, id := c.Grant("old", auth.Read, "")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.CutLog(4)
 		c.Grant("unread", auth.Read, "")
-		at := c.Tick(commitlog.Control)
+		at := c.AppendBarrier(commitlog.Control)
 		time.Sleep(10 * time.Second) // the others read it
 		c.Must(c.Broker.Fake().DeleteRecords("test.control", 0, at))
 		c.ResetLog(4) // the answer under way is lost

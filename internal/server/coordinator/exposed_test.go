@@ -32,7 +32,7 @@ func TestAnExposedTokenIsAFindingWhileItIsValid(t *testing.T) {
 			}
 		}
 		token, id := c.GrantEndToEnd("pay", auth.Read, "")
-		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
+		n.Applied(commitlog.Control, c.AppendBarrier(commitlog.Control))
 		chain, secret, err := c.Signer(token).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Minute).UnixMicro()})
 		c.Must(err)
 
@@ -49,19 +49,19 @@ func TestAnExposedTokenIsAFindingWhileItIsValid(t *testing.T) {
 		n.Ready()
 		want("after a restart", "token revoke "+id, "--accessor "+chain.Accessor().String())
 
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		for _, each := range c.Nodes {
 			each.Wipe()
 			each.Start()
 			each.Ready()
-			c.Hear(3)
+			c.ExchangeInfo(3)
 		}
 		want("after new disks for all", string(n.ID)+" has seen", "token revoke "+id)
 
 		time.Sleep(time.Minute)
 		want("after the child's end", "token revoke "+id)
 		c.RevokeToken(id)
-		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
+		n.Applied(commitlog.Control, c.AppendBarrier(commitlog.Control))
 		want("after the revocation")
 
 		time.Sleep(20 * time.Second)

@@ -20,14 +20,14 @@ import (
 // it returns commits the first of them.
 func interceptCommits(c *core.Cluster, times int) (play func()) {
 	n5 := c.Nodes[4]
-	own, from := n5.Keys(), c.Tick(0)
+	own, from := n5.Keys(), c.AppendBarrier(0)
 	c.CutLog(4) // its honest code would stop at the JOIN
 	c.DelayLog(0, 2*time.Millisecond)
 	prepares := 0
-	n5.Lie.Set(func(kind byte, b []byte) []byte {
+	n5.AlterResponse.Set(func(kind byte, b []byte) []byte {
 		if kind == 1 {
 			if prepares++; prepares <= times {
-				c.Replace(n5)
+				c.ReplaceStore(n5)
 			}
 		}
 		return b
@@ -64,7 +64,7 @@ func interceptCommits(c *core.Cluster, times int) (play func()) {
 				if len(seen) == times {
 					time.Sleep(20 * time.Millisecond)
 				}
-				c.Replace(n5, func(s *proof.Store) { *s = own })
+				c.ReplaceStore(n5, func(s *proof.Store) { *s = own })
 			}
 		}
 	}()
@@ -72,7 +72,7 @@ func interceptCommits(c *core.Cluster, times int) (play func()) {
 		<-done
 		at := c.Append(0, first)
 		c.Nodes[1].Applied(0, at)
-		st := c.Final(1, meta.ReadPrepare(first.GetCommit().Prepare).Tx)
+		st := c.WaitOutcome(1, meta.ReadPrepare(first.GetCommit().Prepare).Tx)
 		c.T.Logf("from %d, played at %d: %v %s at %d", from, at, st.State, st.Code, st.DecidedOffset)
 	}
 }
@@ -86,7 +86,7 @@ func TestForgedVoid(t *testing.T) {
 				ctx, n, path := context.Background(), c.Nodes[0], core.Path("app", "K")
 				_, err := n.Put(path, "first")
 				c.Must(err)
-				c.Settled(time.Minute)
+				c.WaitSettled(time.Minute)
 				_, err = n.Rep.Appender.Barrier(ctx, 0) // now the node knows that its log is good
 				c.Must(err)
 				c.Net.Delay(n.Host, c.Nodes[3].Host, func() time.Duration { return 100 * time.Millisecond })
@@ -151,10 +151,10 @@ func TestForged404(t *testing.T) {
 			n, path := c.Nodes[0], core.Path("app", "K")
 			_, err := n.Put(path, "v")
 			c.Must(err)
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 			for i, m := range c.Nodes[2:] {
 				if i < liars {
-					m.Refuse.Set(dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist"))
+					m.FetchError.Set(dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist"))
 				} else {
 					m.Stop()
 				}
@@ -173,11 +173,11 @@ func TestForged404(t *testing.T) {
 func TestReusedKeyIsRejected(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		var h *core.Hand
+		var h *core.ManualTxn
 		for _, k := range []string{"A", "B"} {
 			h = c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: k, Value: k})
-			h.Idem, h.Caller = "key", n.Session().Caller.ID
-			n.Applied(0, h.All())
+			h.IdempotencyKey, h.Caller = "key", n.Session().Caller.ID
+			n.Applied(0, h.PrepareAndCommit())
 		}
 		o, err := n.Gateway.Secrets.Operation(context.Background(), n.Session(), h.Tx)
 		if _, ok := c.Newest(0, core.Path("app", "B")); ok || o.State != dsv.Rejected {

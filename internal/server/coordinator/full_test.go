@@ -18,7 +18,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 		n, m := c.Nodes[0], c.Nodes[1]
 		disk := n.FillableDisk()
 		put(t, n, "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		s := n.Session()
 		disk.Full.Store(true)
 		w := put(t, m, "K", "w")
@@ -30,8 +30,8 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 			}
 			return nil
 		})
-		c.SettledBut(time.Minute, 0)
-		end := c.Tick(0)
+		c.WaitSettledExcept(time.Minute, 0)
+		end := c.AppendBarrier(0)
 		ns := path("K").NS
 		for what, ask := range map[string]func() error{
 			"get":           func() error { _, err := get(n, dsv.ReadOptions{}); return err },
@@ -58,7 +58,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 				t.Errorf("%s: refused after %v", what, d)
 			}
 		}
-		if got := c.Tick(0); got != end+1 {
+		if got := c.AppendBarrier(0); got != end+1 {
 			t.Errorf("%d records for what was refused", got-end-1)
 		}
 		f, err := get(n, dsv.ReadOptions{Consistency: dsv.Local})

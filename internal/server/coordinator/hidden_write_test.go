@@ -53,7 +53,7 @@ func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
 			n.Start()
 			n.Ready()
 		}
-		c.Nodes[1].Lie.Set(hideWrites)
+		c.Nodes[1].AlterResponse.Set(hideWrites)
 		for _, d := range []time.Duration{2 * time.Second, 2 * time.Minute} { // by then they refuse its proofs
 			time.Sleep(d)
 			if f, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
@@ -72,7 +72,7 @@ func TestANewerLogWarnsAReader(t *testing.T) {
 		c.Must(err)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes[:2] {
-			n.Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = dsv.LogPlaces + 10 }))
+			n.AlterResponse.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = dsv.LogPlaces + 10 }))
 		}
 		if _, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
 			t.Errorf("a strict read: %v", err)
@@ -98,7 +98,7 @@ func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
 					c.Net.DelayBoth(n.Host, reader.Host, 20*time.Millisecond)
 				}
 				time.Sleep(time.Second)
-				c.Nodes[1].Lie.Set(hideWrites)
+				c.Nodes[1].AlterResponse.Set(hideWrites)
 				_, err = c.Nodes[0].Put(path, "new")
 				c.Must(err)
 				if f, err := reader.Gateway.Secrets.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {
@@ -135,7 +135,7 @@ func TestAKeepIsNoChange(t *testing.T) {
 		n, path := c.Nodes[0], core.Path("app", "K")
 		_, err := n.Put(path, "v")
 		c.Must(err)
-		keep := c.Begin("app", core.Op{Kind: metapb.OpKind_KEEP, Key: "K", Version: 1, Asked: metapb.OpKind_PUT}).Stage(0, 1, 2, 3)
+		keep := c.Begin("app", core.Op{Kind: metapb.OpKind_KEEP, Key: "K", Version: 1, RequestedKind: metapb.OpKind_PUT}).PrepareAt(0, 1, 2, 3)
 		_, err = n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
 		c.Must(err)
 		n.Applied(0, keep.Commit())
@@ -153,10 +153,10 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		path := core.Path("app", "K")
 		_, err := c.Nodes[0].Put(path, "old")
 		c.Must(err)
-		destroy := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true}).Stage(0, 1, 2, 3, 4)
+		destroy := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true}).PrepareAt(0, 1, 2, 3, 4)
 		go func() {
 			for sleep.For(t.Context(), 100*time.Millisecond) {
-				c.Broker.Jump(-100 * time.Millisecond)
+				c.Broker.AdvanceClock(-100 * time.Millisecond)
 			}
 		}()
 		time.Sleep(2 * time.Minute)
@@ -176,7 +176,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		for _, far := range c.Nodes[2:] {
 			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
 		}
-		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = 1 << 30 }))
+		c.Nodes[1].AlterResponse.Set(changeAnswers(func(m *wire.FetchResponse) { m.Decided = 1 << 30 }))
 		if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
 			t.Error("the update passes beside a liar")
 		}
@@ -202,7 +202,7 @@ func TestLiarsLoseNoUpdate(t *testing.T) {
 						c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
 					}
 					for _, liar := range c.Nodes[3:] {
-						liar.Lie.Set(hideWrites)
+						liar.AlterResponse.Set(hideWrites)
 					}
 					put(t, c.Nodes[0], "K", "new")
 					again := write("K", "old")
@@ -231,7 +231,7 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 				other.Stop()
 			}
 			if disk.Full.Store(fault == "full disk"); fault == "no fetch" {
-				defer faults.GiveNoRecords(c.Broker)()
+				defer faults.FailFetchesAsNonLeader(c.Broker)()
 			}
 			time.Sleep(2 * time.Second)
 			c.RevokeToken(id)

@@ -44,7 +44,7 @@ func TestHolderChangeIsNamed(t *testing.T) {
 
 func changeIsNamed(t *testing.T, c *core.Cluster, applies bool) {
 	put(t, c.Nodes[0], "K", "old")
-	c.Settled(time.Minute)
+	c.WaitSettled(time.Minute)
 	reader := c.Nodes[2]
 	reader.Stop()
 	h := &held{reader.Store, make(chan struct{}, 1)}
@@ -57,12 +57,12 @@ func changeIsNamed(t *testing.T, c *core.Cluster, applies bool) {
 			<-h.turn
 		}
 	}()
-	first, at := c.Replace(c.Nodes[0])
+	first, at := c.ReplaceStore(c.Nodes[0])
 	c.Nodes[1].Applied(0, at)
 	time.Sleep(time.Second) // the reader has fetched it
 	c.CutLog(2)
 	c.CutLog(1)
-	second, at2 := c.Replace(c.Nodes[1])
+	second, at2 := c.ReplaceStore(c.Nodes[1])
 	c.Nodes[3].Applied(0, at2)
 	w := c.Begin("app", update("K", "new"))
 	w.Ack(0, first)
@@ -94,15 +94,15 @@ func TestNewStoreMustBeKnown(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(1)
 		c.CutLog(2)
-		_, at := c.Replace(c.Nodes[1])
+		_, at := c.ReplaceStore(c.Nodes[1])
 		c.Nodes[0].Applied(0, at)
 		h := c.Begin("app", update("K", "new"))
-		if err := h.TryStage(0); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
+		if err := h.TryPrepareAt(0); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
 			t.Errorf("acknowledged: %v", err)
 		}
 		c.HealLog(2)
 		c.Nodes[2].Applied(0, at)
-		h.Stage(0, 2, 3)
+		h.PrepareAt(0, 2, 3)
 		c.Nodes[0].Applied(0, h.Commit())
 		reading(c.Nodes[2], dsv.ReadOptions{}).want(t, "new", 2)
 	})
@@ -113,7 +113,7 @@ func TestNewStoreMustBeKnown(t *testing.T) {
 func TestNewStoreMustKnowTheNext(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		connected := func(i, j int) {
 			c.Eventually(time.Minute, func() error {
 				if !c.Nodes[i].Peers.Reachable(c.Nodes[j].ID) {
@@ -129,7 +129,7 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 		connected(0, 1)
 		c.CutLog(0)
 		c.CutLog(1)
-		second, at := c.Replace(c.Nodes[1])
+		second, at := c.ReplaceStore(c.Nodes[1])
 		for _, i := range []int{2, 3} { // they ask the others only when they have read of both
 			for j := range i {
 				c.Cut(i, j)
@@ -145,8 +145,8 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 		connected(2, 0)
 		connected(2, 3)
 		h := c.Begin("app", update("K", "new"))
-		if err := h.TryStage(2); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
-			h.Stage(3).Ack(1, second)
+		if err := h.TryPrepareAt(2); !errors.Is(err, replica.ErrHoldersUnconfirmed) {
+			h.PrepareAt(3).Ack(1, second)
 			c.Nodes[2].Applied(0, h.Commit())
 			c.Cut(0, 2)
 			c.Cut(0, 3)
@@ -155,7 +155,7 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 		}
 		c.HealLog(0)
 		c.Nodes[0].Applied(0, at)
-		h.Stage(0, 2, 3)
+		h.PrepareAt(0, 2, 3)
 	})
 }
 
@@ -220,9 +220,9 @@ func TestNewStoresWaitForTheLastOne(t *testing.T) {
 		if e := dsv.AsError(err); dsv.CodeOf(err) != dsv.CodeWriteQuorum || !strings.Contains(e.Detail, "which are off or slow. Start those") {
 			t.Errorf("%v", err)
 		}
-		asked := c.Asked.Load()
+		asked := c.PeerRequests.Load()
 		time.Sleep(time.Minute)
-		if n := c.Asked.Load() - asked; n > 1000 { // three others each
+		if n := c.PeerRequests.Load() - asked; n > 1000 { // three others each
 			t.Errorf("4 nodes ask each other %d times in a minute", n)
 		}
 		c.Nodes[4].Start()
@@ -251,7 +251,7 @@ func TestNewStoresWithoutEnd(t *testing.T) {
 				case <-end:
 					return
 				case <-time.After(4 * time.Millisecond):
-					c.Replace(c.Nodes[4])
+					c.ReplaceStore(c.Nodes[4])
 				}
 			}
 		})
@@ -265,21 +265,21 @@ func TestNewStoresWithoutEnd(t *testing.T) {
 // The directory of n1 is replaced while its old process goes on. n4 and n5 cannot read the log. While the
 // others ask who knows of it, n5 is removed. It answers reads of n1 and n4 all the same, so it still counts.
 func TestAHolderLeavesDuringTheQuery(t *testing.T) {
-	bubble(t, core.Options{Nodes: 6, Strangers: 1}, func(t *testing.T, c *core.Cluster) {
-		next, _, err := c.Invite(c.Nodes[5]).AssignLearners("n5", "n6")
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1}, func(t *testing.T, c *core.Cluster) {
+		next, _, err := c.ConfigWithMember(c.Nodes[5]).AssignLearners("n5", "n6")
 		c.Must(err)
-		c.Enforce(next, 0)
+		c.ActivateConfig(next, 0)
 		put(t, c.Nodes[0], "K", "old")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for _, i := range []int{0, 3, 4} {
 			c.CutLog(i)
 		}
 		asks := c.Nodes[1]
 		c.Net.DelayBoth(asks.Host, c.Nodes[2].Host, 50*time.Millisecond)
-		_, at := c.Replace(c.Nodes[0])
+		_, at := c.ReplaceStore(c.Nodes[0])
 		asks.Applied(0, at)
 		time.Sleep(10 * time.Millisecond) // it asks
-		c.Enforce(c.Config().RemoveMember("n5"), 0)
+		c.ActivateConfig(c.Config().RemoveMember("n5"), 0)
 		time.Sleep(time.Second)
 		if o := asks.Rep.Inspector.Info().GetHolderChanges()[0]; o.Applied <= at || o.Known >= at {
 			t.Errorf("three stores do not know of the change at %d, and it counts as known: %v", at, o)
@@ -294,7 +294,7 @@ func TestASpareLeaves(t *testing.T) {
 			t.Fatal("n5 is no spare")
 		}
 		c.Nodes[3].Stop()
-		c.Enforce(c.Config().RemoveMember("n5"), 0)
+		c.ActivateConfig(c.Config().RemoveMember("n5"), 0)
 		put(t, c.Nodes[0], "K", "v")
 	})
 }

@@ -144,7 +144,7 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		var on atomic.Bool
 		on.Store(true)
 		c.Nodes[3].Stop()
-		c.Nodes[2].Lie.Set(func(kind byte, b []byte) []byte {
+		c.Nodes[2].AlterResponse.Set(func(kind byte, b []byte) []byte {
 			if kind == 5 /* help */ && on.Load() {
 				time.Sleep(3 * time.Second)
 			}
@@ -222,7 +222,7 @@ func TestAttackerIsSeen(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		n := c.Nodes[1]
-		for i, end := range []func(){n.Wipe, n.Crash, func() { n.Crash(); c.Replace(n) }} {
+		for i, end := range []func(){n.Wipe, n.Crash, func() { n.Crash(); c.ReplaceStore(n) }} {
 			end()
 			time.Sleep(5 * time.Second)
 			n.Start()

@@ -36,7 +36,7 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 		if w.Version != 2 || w.Expires.Sub(w.ValidFrom.Time) != 20*time.Second {
 			t.Fatalf("%+v", w)
 		}
-		c.Settled(time.Second)
+		c.WaitSettled(time.Second)
 		before, err := n.Gateway.Watches.Changes(t.Context(), n.Session(), p.NS, "", nil)
 		c.Must(err)
 		for i := range c.Nodes {
@@ -101,7 +101,7 @@ func TestAWriteObeysTheNewestLimit(t *testing.T) {
 			_, err := slow.Put(p, fmt.Sprint(i+1))
 			c.Must(err)
 		}
-		c.AllHold(p.NS, 2)
+		c.WaitShards(p.NS, 2)
 		c.DelayLog(1, 100*time.Millisecond)
 		limit(3)
 		_, err := slow.Put(p, "5")
@@ -110,7 +110,7 @@ func TestAWriteObeysTheNewestLimit(t *testing.T) {
 		if err != nil || m.OldestVersion != 3 || len(entries) != 3 {
 			t.Fatalf("%+v, %d entries, %v", m, len(entries), err)
 		}
-		c.AllHold(p.NS, 3)
+		c.WaitShards(p.NS, 3)
 	})
 }
 
@@ -118,7 +118,7 @@ func TestHoldersRefuseOtherLimits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"))
 		h.Limits = &metapb.Limits{MaxVersions: 1}
-		if err := h.TryStage(1); !errors.Is(err, replica.ErrLimits) {
+		if err := h.TryPrepareAt(1); !errors.Is(err, replica.ErrLimits) {
 			t.Fatal(err)
 		}
 	})
@@ -159,7 +159,7 @@ func TestNumbersAfterAPurge(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, p := c.Nodes[0], path("K")
 		old := put(t, n, "K", "old")
-		held := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{1}}).Stage(0, 1, 2, 3, 4)
+		held := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{1}}).PrepareAt(0, 1, 2, 3, 4)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPurge}, "")
 		if names, err := n.Gateway.Secrets.List(t.Context(), n.Session(), p.NS, dsv.ListOptions{Limit: 9, Deleted: true}); err != nil || len(names.Names) > 0 {
 			t.Fatalf("%+v, %v", names, err)
@@ -169,7 +169,7 @@ func TestNumbersAfterAPurge(t *testing.T) {
 		}
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, IfLastVersion: num(0)}, "")
 		held.Commit()
-		c.AllHold(p.NS, 1)
+		c.WaitShards(p.NS, 1)
 		b, err := n.Gateway.Secrets.Batch(t.Context(), n.Session(), p.NS, []dsv.Op{{Kind: dsv.OpGet, Key: p.Key, Version: 1}}, coordinator.Meta{})
 		c.Must(err)
 		value(t, "the new version", b.Found[0], nil, "v", 1)

@@ -76,7 +76,7 @@ func TestMarginWithEmptyDisks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		gw := firstOfFive(n)
-		c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).All()
+		c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).PrepareAndCommit()
 		for i, want := range []string{dsv.Healthy, dsv.Degraded, dsv.Degraded, dsv.Unavailable} {
 			if i > 0 {
 				c.Nodes[i].Wipe()

@@ -60,7 +60,7 @@ func TestMissingShardsCountInTheMargin(t *testing.T) {
 // Kafka has lost records that all nodes had read, so they refuse that partition.
 func TestALogCutShortIsUnavailable(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
-		c.CutShort(func() {
+		c.RollBackLog(func() {
 			c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(core.Path("app", "K"), "v"); return err })
 			time.Sleep(time.Second)
 		})
@@ -107,14 +107,14 @@ func TestStatusOfStoppedNodesAndAMissingShard(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.CutLog(0)
 		c.CutLog(1)
-		c.CutShort(func() { c.Tick(0); c.Tick(0); time.Sleep(time.Second) })
+		c.RollBackLog(func() { c.AppendBarrier(0); c.AppendBarrier(0); time.Sleep(time.Second) })
 		time.Sleep(10 * time.Second)
 		for i := range 2 {
 			c.ResetLog(i)
 			c.HealLog(i)
 		}
 		c.Nodes[2].Start()
-		c.Hear(120)
+		c.ExchangeInfo(120)
 		unavailableIfUnreadable(t, c, k, 0)
 	})
 }
@@ -132,15 +132,15 @@ func TestStatusOfAnOutvotedNode(t *testing.T) {
 		}
 		w, err := c.Nodes[0].Put(core.Path("app", "OTHER"), "v")
 		c.Must(err)
-		c.Spoil("test.log", w.Position.Offset)
+		c.CorruptLogRecord("test.log", w.Position.Offset)
 		for i := 1; i < 5; i++ {
 			c.HealLog(i)
 		}
 		time.Sleep(40 * time.Second)
-		c.Hear(3)
+		c.ExchangeInfo(3)
 		c.Nodes[3].Stop()
 		c.Nodes[4].Stop()
-		c.Hear(20)
+		c.ExchangeInfo(20)
 		unavailableIfUnreadable(t, c, k, 1)
 	})
 }

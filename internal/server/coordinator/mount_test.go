@@ -60,7 +60,7 @@ func TestMountsAreFoundWithoutTheLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		c.Must(enable(n, n.Session(), "app"))
-		c.Begin("app", create("UNDECIDED", "v")).Stage(0, 1, 2, 3, 4)
+		c.Begin("app", create("UNDECIDED", "v")).PrepareAt(0, 1, 2, 3, 4)
 		for i := range c.Nodes {
 			c.CutLog(i)
 		}
@@ -76,7 +76,7 @@ func TestHoldersDemandTheWholeMount(t *testing.T) {
 		n := c.Nodes[0]
 		try := func(name, rule string) error {
 			token, _ := c.TokenWith(name, core.Rules(rule))
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 			s, caller := n.As(token), *n.Session().Caller
 			caller.ID = s.Caller.ID
 			s.Caller = &caller

@@ -99,7 +99,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 
 		next := c.Config()
 		next.Protected = dsv.Protected{"app/pay"}
-		c.Enforce(next, 0)
+		c.ActivateConfig(next, 0)
 		time.Sleep(time.Second)
 		if c.Nodes[1].Rep.Partitions.ControlEpoch() != 1 {
 			t.Fatal("the control topic does not lag")
@@ -123,11 +123,11 @@ func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 		if len(c.Nodes[1].Rep.Partitions.Protected()) > 0 {
 			t.Fatal("the holder does not lag")
 		}
-		if err := early.TryStage(1); dsv.CodeOf(err) != dsv.CodeProtected {
+		if err := early.TryPrepareAt(1); dsv.CodeOf(err) != dsv.CodeProtected {
 			t.Errorf("a stage that overtakes its CONFIG: %v", err)
 		}
-		c.Begin("app", create("W", "v")).Stage(1) // Unlike a group, this waits until the others know the CONFIG.
-		acks, err := shards.PrepareGroup(ctx, []replica.PrepareRequest{early.StageRequest(1), c.Begin("app", create("G", "v")).StageRequest(1)})
+		c.Begin("app", create("W", "v")).PrepareAt(1) // Unlike a group, this waits until the others know the CONFIG.
+		acks, err := shards.PrepareGroup(ctx, []replica.PrepareRequest{early.PrepareRequest(1), c.Begin("app", create("G", "v")).PrepareRequest(1)})
 		if err != nil || acks[0] != nil || acks[1] == nil {
 			t.Errorf("a group: %v, %v", acks, err)
 		}
@@ -152,7 +152,7 @@ func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 			{"a mount", "app", mount, dsv.CodeProtected, ""},
 		} {
 			for endToEnd, want := range map[bool]dsv.Code{false: row.ordinary, true: row.endToEnd} {
-				q := c.Begin(row.ns, create("K", "v")).StageRequest(1)
+				q := c.Begin(row.ns, create("K", "v")).PrepareRequest(1)
 				q.EndToEnd = endToEnd
 				if row.op != nil {
 					q.Msg.Ops[0] = row.op
@@ -171,7 +171,7 @@ func TestAGatewayRefusesAnEndToEndTokenInAnySpelling(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		token, id := c.GrantEndToEnd("pay", auth.Read, "")
-		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
+		n.Applied(commitlog.Control, c.AppendBarrier(commitlog.Control))
 		chain, secret, err := c.Signer(token).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Hour).UnixMicro()})
 		c.Must(err)
 		for _, text := range [][]byte{token.Reveal(), chain.EndToEndText(secret).Reveal()} {
@@ -182,7 +182,7 @@ func TestAGatewayRefusesAnEndToEndTokenInAnySpelling(t *testing.T) {
 			}
 		}
 		c.RevokeToken(id)
-		n.Applied(commitlog.Control, c.Tick(commitlog.Control))
+		n.Applied(commitlog.Control, c.AppendBarrier(commitlog.Control))
 		if why := n.Gateway.Auth.ExplainRefusal(token); !strings.Contains(why, "revoked") {
 			t.Errorf("after its revocation: %s", why)
 		}

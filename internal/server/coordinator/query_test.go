@@ -17,7 +17,7 @@ import (
 func TestQueriesWriteNoLogRecords(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		n, ns := c.Nodes[1], path("K").NS
 		s := n.Session()
 		for name, q := range map[string]struct {
@@ -33,12 +33,12 @@ func TestQueriesWriteNoLogRecords(t *testing.T) {
 			"operation": {0, func() error { _, err := n.Gateway.Secrets.Operation(ctx, s, dsv.TxIDOf(0, 0, "n1", nil)); return err }},
 			"instant":   {3, func() error { _, err := get(n, dsv.ReadOptions{At: time.Now().Add(time.Hour)}); return err }},
 		} {
-			before := c.Tick(0)
+			before := c.AppendBarrier(0)
 			for range 250 {
 				time.Sleep(10 * time.Millisecond)
 				c.Must(q.ask())
 			}
-			if got := c.Tick(0) - before - 1; got > q.most {
+			if got := c.AppendBarrier(0) - before - 1; got > q.most {
 				t.Errorf("%s: %d records for 250 questions in 2.5 s", name, got)
 			}
 		}
@@ -52,7 +52,7 @@ func TestListAsksHolders(t *testing.T) {
 		put(t, c.Nodes[0], "OLD", "v")
 		c.CutLog(0)
 		c.CutLog(1)
-		c.Nodes[2].Applied(0, c.Begin("app", create("NEW", "v")).Stage(1, 2, 3).Commit())
+		c.Nodes[2].Applied(0, c.Begin("app", create("NEW", "v")).PrepareAt(1, 2, 3).Commit())
 		alone(c)
 		list := make(chan dsv.Names)
 		go func() {
@@ -83,14 +83,14 @@ func TestListBesideALargeBatch(t *testing.T) {
 		for i := range dsv.MaxBatchOps {
 			ops = append(ops, create(fmt.Sprint("K", i), "v"))
 		}
-		c.Nodes[0].Applied(0, c.Begin("app", ops...).Stage(1, 2, 3).Commit())
+		c.Nodes[0].Applied(0, c.Begin("app", ops...).PrepareAt(1, 2, 3).Commit())
 		alone(c)
-		before := c.Tick(0)
+		before := c.AppendBarrier(0)
 		l, err := c.Nodes[0].Gateway.Secrets.List(ctx, c.Nodes[0].Session(), path("K").NS, dsv.ListOptions{Limit: 1000})
 		if err != nil || len(l.Names) != dsv.MaxBatchOps {
 			t.Errorf("%d names, %v", len(l.Names), err)
 		}
-		if n := c.Tick(0) - before - 1; n != 0 {
+		if n := c.AppendBarrier(0) - before - 1; n != 0 {
 			t.Errorf("%d records for a list", n)
 		}
 	})
@@ -104,10 +104,10 @@ func TestMoreStagedThanNamed(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(1)
 		for i := range replica.MaxStaged {
-			c.Nodes[0].Applied(0, c.Begin("app", update("K", fmt.Sprint(i))).Stage(1, 2, 3).Commit())
+			c.Nodes[0].Applied(0, c.Begin("app", update("K", fmt.Sprint(i))).PrepareAt(1, 2, 3).Commit())
 		}
 		c.CutLog(0)
-		c.Nodes[2].Applied(0, c.Begin("app", update("K", "new")).Stage(1, 2, 3).Commit())
+		c.Nodes[2].Applied(0, c.Begin("app", update("K", "new")).PrepareAt(1, 2, 3).Commit())
 		alone(c)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		l.still(t, 300*time.Millisecond)
@@ -125,11 +125,11 @@ func TestBatchBesideAnUndecidedWrite(t *testing.T) {
 		for _, key := range []string{"A", "B", "K"} {
 			put(t, n, key, "old")
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for i := range 4 {
 			c.CutLog(i)
 		}
-		c.Nodes[4].Applied(0, c.Begin("app", update("K", "new")).Stage(0, 1, 2, 3, 4).Commit())
+		c.Nodes[4].Applied(0, c.Begin("app", update("K", "new")).PrepareAt(0, 1, 2, 3, 4).Commit())
 		c.CutLog(4)
 		time.Sleep(time.Minute)
 		read := func(keys ...string) (dsv.BatchResult, error) {

@@ -37,26 +37,26 @@ func TestAReadWaitsForPulledRecords(t *testing.T) {
 				n := c.Nodes[2]
 				put(t, n, "K", "v1")
 				c.CutLog(2)
-				c.Hear(5)
+				c.ExchangeInfo(5)
 				if !n.Rep.Freshness.Pulling(0) {
 					t.Fatal("the node does not pull")
 				}
 				c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 200 * time.Millisecond })
 				time.Sleep(2 * time.Second)
 
-				c.Nodes[0].Applied(0, c.Begin("app", update("K", "v2")).Stage(0, 1, 2).Commit())
+				c.Nodes[0].Applied(0, c.Begin("app", update("K", "v2")).PrepareAt(0, 1, 2).Commit())
 				if version, err := read(n); err != nil || version != 2 {
 					t.Errorf("with a late vote: version %d, %v", version, err)
 				}
 
-				h := c.Begin("app", update("K", "v3")).Stage(0, 1, 2)
+				h := c.Begin("app", update("K", "v3")).PrepareAt(0, 1, 2)
 				time.AfterFunc(100*time.Millisecond, func() { h.Commit() })
 				if version, err := read(n); err != nil || version != 3 {
 					t.Errorf("with a late COMMIT: version %d, %v", version, err)
 				}
 
-				c.Begin("app", update("K", "never")).Stage(0, 1, 2)
-				c.Nodes[0].Applied(0, c.Begin("app", update("K", "v4")).Stage(0, 1, 2).Commit())
+				c.Begin("app", update("K", "never")).PrepareAt(0, 1, 2)
+				c.Nodes[0].Applied(0, c.Begin("app", update("K", "v4")).PrepareAt(0, 1, 2).Commit())
 				began := time.Now()
 				_, err := read(n)
 				blocked(t, err)

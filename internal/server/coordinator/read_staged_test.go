@@ -21,7 +21,7 @@ func threeVersions(t *testing.T, c *core.Cluster) {
 	for _, v := range []string{"v1", "v2", "v3"} {
 		put(t, c.Nodes[0], "K", v)
 	}
-	c.Settled(time.Minute)
+	c.WaitSettled(time.Minute)
 }
 
 func cutAllFromLog(c *core.Cluster) {
@@ -74,17 +74,17 @@ func TestNumberedVersionsBesideStagedWrites(t *testing.T) {
 				n := c.Nodes[0]
 				if test.purged {
 					threeVersions(t, c)
-					n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_PURGE, Key: "K"}).All())
+					n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_PURGE, Key: "K"}).PrepareAndCommit())
 				}
 				threeVersions(t, c)
-				c.Begin("app", core.Op{Kind: metapb.OpKind_SET_METADATA, Key: "K", Options: keeping(test.own)}).All()
-				c.Begin("app", core.Op{Kind: metapb.OpKind_SET_LIMITS, Options: keeping(test.inherited)}).All()
-				c.Settled(time.Minute)
-				var writes []*core.Hand
+				c.Begin("app", core.Op{Kind: metapb.OpKind_SET_METADATA, Key: "K", Options: keeping(test.own)}).PrepareAndCommit()
+				c.Begin("app", core.Op{Kind: metapb.OpKind_SET_LIMITS, Options: keeping(test.inherited)}).PrepareAndCommit()
+				c.WaitSettled(time.Minute)
+				var writes []*core.ManualTxn
 				for i, op := range test.staged {
 					h := c.Begin("app", op)
 					h.Limits = meta.CombineLimits(nil, &metapb.Limits{MaxVersions: test.inherited})
-					writes = append(writes, h.Stage(1-i, 2, 3))
+					writes = append(writes, h.PrepareAt(1-i, 2, 3))
 				}
 				cutAllFromLog(c)
 
@@ -136,7 +136,7 @@ func TestNumberedVersionsBesideStagedWrites(t *testing.T) {
 func TestAStagedPutIsKnownAfterARestart(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		threeVersions(t, c)
-		c.Begin("app", update("K", "new")).Stage(0, 1, 2, 3)
+		c.Begin("app", update("K", "new")).PrepareAt(0, 1, 2, 3)
 		n := c.Nodes[0]
 		n.Stop()
 		n.Start()
@@ -162,10 +162,10 @@ func TestAllHoldersMustCallAWriteAPut(t *testing.T) {
 			t.Run(fmt.Sprint(name, odd), func(t *testing.T) {
 				bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 					threeVersions(t, c)
-					c.Begin("app", test.op).Stage(1, 2, 3)
+					c.Begin("app", test.op).PrepareAt(1, 2, 3)
 					c.Nodes[3].Stop()
 					c.Net.DelayBoth(c.Nodes[0].Host, c.Nodes[2].Host, time.Millisecond)
-					c.Nodes[odd].Lie.Set(changeAnswers(func(m *wire.FetchResponse) { m.Effects = test.effects }))
+					c.Nodes[odd].AlterResponse.Set(changeAnswers(func(m *wire.FetchResponse) { m.Effects = test.effects }))
 					cutAllFromLog(c)
 					_, err := get(c.Nodes[0], dsv.ReadOptions{Version: 1})
 					blocked(t, err)
@@ -179,8 +179,8 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		narrow, _ := c.TokenWith("narrow", core.Rules("app:COLD=list,read"))
 		put(t, c.Nodes[0], "HOT", "old")
-		c.Settled(time.Minute)
-		c.Begin("app", update("HOT", "new")).Stage(1, 2, 3)
+		c.WaitSettled(time.Minute)
+		c.Begin("app", update("HOT", "new")).PrepareAt(1, 2, 3)
 		cutAllFromLog(c)
 		hot := path("HOT")
 		for _, n := range c.Nodes[:2] { // The first has not staged the write.
@@ -206,7 +206,7 @@ func TestABlockedReadNamesTheKeyAndTheWayOut(t *testing.T) {
 func TestOneHolderCannotChooseTheBlockingKey(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		invented := c.Begin("app", update("K", "new")).Tx.Bytes()
-		c.Nodes[1].Lie.Set(changeAnswers(func(m *wire.FetchResponse) {
+		c.Nodes[1].AlterResponse.Set(changeAnswers(func(m *wire.FetchResponse) {
 			m.Staged = [][]byte{invented, invented}
 			m.Effects = []*wire.Effect{{Key: "INVENTED"}, {Key: "INVENTED"}}
 		}))
@@ -223,13 +223,13 @@ func TestOneHolderCannotChooseTheBlockingKey(t *testing.T) {
 // All members that the reader knows have applied the same records, and yet a client has seen the delete.
 // This is NewMember of tests/faults/model/unseen.pml.
 func TestANewMemberAloneHasSeenAWrite(t *testing.T) {
-	bubble(t, core.Options{Nodes: 6, Strangers: 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1}, func(t *testing.T, c *core.Cluster) {
 		threeVersions(t, c)
 		reader, newcomer := c.Nodes[0], c.Nodes[5]
-		h := c.Begin("app", core.Op{Kind: metapb.OpKind_DELETE, Key: "K"}).Stage(0, 1, 2, 3, 4)
+		h := c.Begin("app", core.Op{Kind: metapb.OpKind_DELETE, Key: "K"}).PrepareAt(0, 1, 2, 3, 4)
 		cutAllFromLog(c)
 		at := h.Commit()
-		c.Enforce(c.Invite(newcomer), commitlog.Control, 0)
+		c.ActivateConfig(c.ConfigWithMember(newcomer), commitlog.Control, 0)
 		c.HealLog(5)
 		newcomer.Start()
 		time.Sleep(5 * time.Second)

@@ -20,7 +20,7 @@ func TestWeakerReads(t *testing.T) {
 	bubble(t, core.Options{Partitions: 2}, func(t *testing.T, c *core.Cluster) {
 		a, b := c.Nodes[0], c.Nodes[1]
 		put(t, a, "K", "old")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.DelayLog(1, 50*time.Millisecond)
 		w := put(t, a, "K", "new")
 		f, err := get(b, dsv.ReadOptions{Consistency: dsv.Local})
@@ -64,7 +64,7 @@ func TestListsAndBatchReads(t *testing.T) {
 		for i := range 5 {
 			put(t, a, fmt.Sprintf("K%d", i), "old")
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.DelayLog(1, 50*time.Millisecond)
 		put(t, a, "K9", "new")
 		if _, err := send(a, dsv.OpDelete, a.Session(), request{Path: path("K0")}); err != nil {
@@ -241,7 +241,7 @@ func TestReadsNeverGoBack(t *testing.T) {
 		for i := range c.Nodes {
 			c.DelayLog(i, 0)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.Nodes[1].View(func(tx store.Txn) error { return core.CheckHistories(tx, 0) })
 	})
 }

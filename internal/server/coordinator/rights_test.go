@@ -32,8 +32,8 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 		for _, tok := range tokens {
 			c.Eventually(time.Minute, func() error { _, err := n.Gateway.Auth.Authenticate(ctx, tok); return err })
 		}
-		c.Settled(time.Minute)
-		before, asked := n.Log.Stats().Appended, c.Asked.Load()
+		c.WaitSettled(time.Minute)
+		before, asked := n.Log.Stats().Appended, c.PeerRequests.Load()
 		for name, tok := range tokens {
 			s := n.As(tok)
 			calls := map[string]func(dsv.Path) error{
@@ -85,8 +85,8 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 				}
 			}
 		}
-		if n.Log.Stats().Appended != before || c.Asked.Load() != asked {
-			t.Errorf("%d records and %d requests to other nodes for refusals", n.Log.Stats().Appended-before, c.Asked.Load()-asked)
+		if n.Log.Stats().Appended != before || c.PeerRequests.Load() != asked {
+			t.Errorf("%d records and %d requests to other nodes for refusals", n.Log.Stats().Appended-before, c.PeerRequests.Load()-asked)
 		}
 		if _, err := n.Gateway.Auth.Authenticate(ctx, dsv.SecretOf([]byte("dsv.rubbish"))); dsv.KindOf(err) != dsv.KindUnauthenticated {
 			t.Errorf("%v", err)
@@ -186,7 +186,7 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 		}
 		as := "" // who the write says it is of
 		prepare := func(from *core.Node, p peer.Proof, kind metapb.OpKind) error {
-			q := h.StageRequest(to)
+			q := h.PrepareRequest(to)
 			q.Msg.Gateway, q.Msg.Ops[0].Kind = string(from.ID), kind
 			q.Msg.Caller = cmp.Or(as, "token:"+p.Caller.ID)
 			b, err := proto.Marshal(q.Msg)
@@ -210,7 +210,7 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 		if n := c.Nodes[to].Rep.Inspector.Stats().Staged; n != 1 {
 			t.Errorf("%d staged rows", n)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 	})
 }
 
@@ -219,7 +219,7 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 func TestHoldersWaitForTheRevision(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for i := 1; i < 5; i++ {
 			c.DelayLog(i, 60*time.Millisecond)
 		}

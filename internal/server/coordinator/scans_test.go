@@ -55,7 +55,7 @@ func replaceCompromised(c *core.Cluster, old, learner int, in ...dsv.Partition) 
 	next, _, err := c.Config().AssignLearners(c.Nodes[old].ID, c.Nodes[learner].ID)
 	c.Must(err)
 	c.Nodes[old].Stop()
-	c.Enforce(next.RemoveCompromised(c.Nodes[old].ID), in...)
+	c.ActivateConfig(next.RemoveCompromised(c.Nodes[old].ID), in...)
 }
 
 func warnings(c *core.Cluster, n *core.Node) string {
@@ -134,7 +134,7 @@ func TestStrictListsAtOnce(t *testing.T) {
 				})
 			}
 			if time.Sleep(time.Millisecond); write {
-				c.Tick(0)
+				c.AppendBarrier(0)
 			}
 			wg.Wait()
 			if t.Logf("a record meanwhile: %v, %d of 64 answered", write, good.Load()); good.Load() < 9 {

@@ -158,7 +158,7 @@ func TestCounterBesideCrashes(t *testing.T) {
 					time.Sleep(time.Duration(rnd.IntN(12000)) * time.Millisecond)
 					c.HealLog(i)
 				case 4:
-					c.Broker.Jump(time.Duration(rnd.IntN(40)-20) * time.Second)
+					c.Broker.AdvanceClock(time.Duration(rnd.IntN(40)-20) * time.Second)
 				}
 				time.Sleep(time.Duration(rnd.IntN(1000)) * time.Millisecond)
 			}
@@ -173,8 +173,8 @@ func TestCounterBesideCrashes(t *testing.T) {
 				t.Errorf("seed %d: version %d, %d won, %v", seed, f.Version, won.Load(), err)
 			}
 			t.Log(seed, "won", won.Load(), "504", unknown.Load())
-			c.Settled(2 * time.Minute)
-			c.AllHold(path("K").NS, int64(f.Version))
+			c.WaitSettled(2 * time.Minute)
+			c.WaitShards(path("K").NS, int64(f.Version))
 		})
 	}
 }
@@ -224,8 +224,8 @@ func TestDifferentPartitionsStopped(t *testing.T) {
 		for p := range dsv.Partition(3) {
 			i := int(p) + 1
 			c.CutLog(i)
-			c.Tick(p)
-			last := c.Tick(p)
+			c.AppendBarrier(p)
+			last := c.AppendBarrier(p)
 			time.Sleep(time.Second)
 			c.Must(c.Broker.Fake().DeleteRecords("test.log", int32(p), last))
 			c.ResetLog(i)
@@ -259,9 +259,9 @@ func TestLargestMessages(t *testing.T) {
 		}
 		_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
 		c.Must(err)
-		h := c.Begin("app", staged...).Stage(0, 1, 2, 3)
+		h := c.Begin("app", staged...).PrepareAt(0, 1, 2, 3)
 		for range 300 {
-			c.Begin("app", update("K0", "never")).Stage(0, 1, 2, 3, 4)
+			c.Begin("app", update("K0", "never")).PrepareAt(0, 1, 2, 3, 4)
 		}
 		c.Nodes[2].Stop()
 		c.Nodes[2].Start()
@@ -270,10 +270,10 @@ func TestLargestMessages(t *testing.T) {
 		c.Nodes[0].Applied(0, h.Commit())
 		f, err := get(c.Nodes[4], dsv.ReadOptions{}, path("K0"))
 		value(t, "lagging", f, err, "w", 2)
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		c.Nodes[3].Wipe()
 		c.Nodes[3].Start()
-		c.AllHold(path("K").NS, 512)
+		c.WaitShards(path("K").NS, 512)
 	})
 }
 
@@ -284,15 +284,15 @@ func TestSettingsStoppedOnTwo(t *testing.T) {
 		put(t, n, "K", "v")
 		c.CutLog(3)
 		c.CutLog(4)
-		c.Tick(commitlog.Control)
-		last := c.Tick(commitlog.Control)
+		c.AppendBarrier(commitlog.Control)
+		last := c.AppendBarrier(commitlog.Control)
 		time.Sleep(time.Second)
 		c.Must(c.Broker.Fake().DeleteRecords("test.control", 0, last))
 		for i := 3; i < 5; i++ {
 			c.ResetLog(i)
 			c.HealLog(i)
 		}
-		c.Hear(30)
+		c.ExchangeInfo(30)
 		_, err := n.Put(path("K"), "w")
 		if s, _ := firstOfFive(n).Cluster.Status(ctx, n.Session()); err != nil && s.State != dsv.ReadOnly {
 			t.Errorf("a write gets %v, and status says %s: %q", err, s.State, s.Why)

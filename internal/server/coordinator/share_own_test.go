@@ -45,7 +45,7 @@ func TestOneFaultyHolderSlowsNoWriter(t *testing.T) {
 						c.Grant("somebody else", auth.Read, "x")
 					}
 					time.Sleep(3 * time.Second)
-					c.Hear(3)
+					c.ExchangeInfo(3)
 				}
 				for range 20 {
 					within(t, time.Second, dsv.CodeExists, func() error { return createZeros(ctx, n, n.Session(), path("K"), mib) })

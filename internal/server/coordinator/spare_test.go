@@ -20,7 +20,7 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 		spare := c.Nodes[slices.IndexFunc(c.Nodes, func(n *core.Node) bool { return !slices.Contains(holders, n.ID) })].ID
 		rep := c.Nodes[slices.Index(c.Members(), holders[0])].Rep
 		for i, other := range []dsv.NodeID{spare, holders[2], spare} {
-			c.Tick(0)
+			c.AppendBarrier(0)
 			for range 25 {
 				time.Sleep(time.Second)
 				same := &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
@@ -48,9 +48,9 @@ func TestAMemberWithAnotherStateSavesNothing(t *testing.T) {
 		n, odd := c.Nodes[0], c.Nodes[4]
 		w, err := n.Put(core.Path("app", "K"), "v")
 		c.Must(err)
-		c.Tick(0)
+		c.AppendBarrier(0)
 		time.Sleep(time.Second)
-		c.Spoil("test.log", w.Position.Offset)
+		c.CorruptLogRecord("test.log", w.Position.Offset)
 		odd.Wipe()
 		odd.Start()
 		odd.Ready()

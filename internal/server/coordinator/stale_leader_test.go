@@ -16,7 +16,7 @@ func anyKey([]byte) bool { return true }
 func hearNobody(n *core.Node, seconds int) {
 	for range seconds {
 		time.Sleep(time.Second)
-		n.Tell()
+		n.ObserveInfo()
 	}
 }
 
@@ -27,7 +27,7 @@ func TestACommandIsAuthorizedAfterTheWait(t *testing.T) {
 		for _, o := range c.Nodes[:4] {
 			o.Stop()
 		}
-		end := faults.GiveNoRecords(c.Broker)
+		end := faults.FailFetchesAsNonLeader(c.Broker)
 		time.Sleep(2 * time.Second)
 		c.RevokeToken(c.Admin.ID)
 		hearNobody(n, 300)
@@ -53,15 +53,15 @@ func TestALiarAndAStaleLeaderLoseNoUpdate(t *testing.T) {
 		for i := range c.Nodes {
 			c.DelayLog(i, 20*time.Millisecond) // else refused fetches spin, and simulated time stands still
 		}
-		end := faults.Depose(c.Broker, "test.log", n.Rep.Partitions.Applied(0)+1)
+		end := faults.StaleLeader(c.Broker, "test.log", n.Rep.Partitions.Applied(0)+1)
 		c.ResetLog(2)
 		c.HealLog(2)
 		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })
-		c.Nodes[3].Lie.Set(hideWrites)
+		c.Nodes[3].AlterResponse.Set(hideWrites)
 		for range 15 { // the liar echoes the reader's offsets
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
-			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Partitions: n.Rep.Sync.PartitionStatuses()})
+			n.ObserveInfo(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Partitions: n.Rep.Sync.PartitionStatuses()})
 		}
 		_, err := n.Put(path("K"), "old")
 		end()

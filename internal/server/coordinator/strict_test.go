@@ -25,7 +25,7 @@ func TestStagedRowIsNamed(t *testing.T) {
 		c.CutLog(0)
 		c.CutLog(1)
 		h := c.Begin("app", update("K", "new"))
-		h.Stage(1, 2, 3)
+		h.PrepareAt(1, 2, 3)
 		c.Nodes[2].Applied(0, h.Commit()) // committed and, for all we know, acknowledged
 		alone(c)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
@@ -43,9 +43,9 @@ func TestEveryStagedTransactionIsNamed(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(1)
 		t1, t2 := c.Begin("app", update("K", "new")), c.Begin("app", create("K", "never"))
-		t1.Stage(1, 2, 3)
+		t1.PrepareAt(1, 2, 3)
 		time.Sleep(time.Millisecond)
-		t2.Stage(0, 1, 2)
+		t2.PrepareAt(0, 1, 2)
 		c.Nodes[0].Applied(0, t2.Commit())
 		c.CutLog(0)
 		c.Nodes[2].Applied(0, t1.Commit())
@@ -71,7 +71,7 @@ func TestReaderCatchesUp(t *testing.T) {
 				put(t, c.Nodes[0], "K", "old")
 				c.CutLog(0)
 				h := c.Begin("app", op)
-				h.Stage(1, 2, 3)
+				h.PrepareAt(1, 2, 3)
 				c.Nodes[1].Applied(0, h.Commit())
 				alone(c)
 				l := reading(c.Nodes[0], dsv.ReadOptions{})
@@ -113,7 +113,7 @@ func TestAmnesiacIsSilent(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(0)
 		h := c.Begin("app", update("K", "new"))
-		h.Stage(1, 2, 3)
+		h.PrepareAt(1, 2, 3)
 		c.Nodes[2].Applied(0, h.Commit())
 		alone(c)
 		c.Nodes[1].Wipe()
@@ -152,11 +152,11 @@ func TestReplacedStoreIsNotHeard(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		zombie, reader := c.Nodes[1], c.Nodes[2]
 		c.CutLog(1)
-		other, joined := c.Replace(zombie)
+		other, joined := c.ReplaceStore(zombie)
 		reader.Applied(0, joined)
 		c.CutLog(2)
 		h := c.Begin("app", update("K", "new"))
-		h.Stage(0, 3)
+		h.PrepareAt(0, 3)
 		h.Ack(1, other) // of the new process
 		off := h.Commit()
 		c.Nodes[0].Applied(0, off)
@@ -180,7 +180,7 @@ func TestUndecidedWriteIsPassedByABarrier(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		h := c.Begin("app", update("K", "new"))
-		h.Stage(0, 1, 2, 3)
+		h.PrepareAt(0, 1, 2, 3)
 		before := c.Nodes[0].Rep.Partitions.Applied(0)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		l.want(t, "old", 1)
@@ -211,7 +211,7 @@ func TestReaderLooksAfterTheTest(t *testing.T) {
 			c.Net.Delay(host, c.Nodes[0].Host, func() time.Duration { return 30 * time.Millisecond })
 		}
 		h := c.Begin("app", update("K", "new"))
-		h.Stage(1, 2, 3)
+		h.PrepareAt(1, 2, 3)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		time.Sleep(10 * time.Millisecond) // the holders have answered, the answers are under way
 		c.Nodes[0].Applied(0, h.Commit())
@@ -227,7 +227,7 @@ func TestAnswersAreConsistent(t *testing.T) {
 		n := c.Nodes[1]
 		for i := range 60 {
 			h := c.Begin("app", update("K", fmt.Sprint(i)))
-			h.Stage(0, 1, 2, 3, 4)
+			h.PrepareAt(0, 1, 2, 3, 4)
 			off := h.Commit()
 			var wg sync.WaitGroup
 			for range 8 {
@@ -260,7 +260,7 @@ func TestTooFewHolders(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "one")
 		put(t, c.Nodes[0], "K", "two")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for _, i := range []int{2, 3, 4} {
 			c.Nodes[i].Stop()
 		}
@@ -321,7 +321,7 @@ func TestHedge(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		for i := 1; i < 5; i++ {
 			for j := range i {
-				c.AllHold(path("K").NS, 1)
+				c.WaitShards(path("K").NS, 1)
 				if k := i%4 + 1; j == 0 && k != i {
 					c.Cut(0, i)
 					c.Cut(0, k)
@@ -354,7 +354,7 @@ func TestLyingPosition(t *testing.T) {
 func TestEverythingCrashedWithoutLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "one")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for i, n := range c.Nodes {
 			n.Crash()
 			c.DelayLog(i, 100*time.Millisecond)

@@ -17,7 +17,7 @@ func TestHoldersNeverSeeAToken(t *testing.T) {
 		var mu sync.Mutex
 		seen := map[byte][]byte{}
 		for _, n := range c.Nodes[1:] {
-			n.Sees.Set(func(kind byte, request []byte) {
+			n.OnRequest.Set(func(kind byte, request []byte) {
 				mu.Lock()
 				defer mu.Unlock()
 				seen[kind] = append(seen[kind], request...)

@@ -105,7 +105,7 @@ func TestDestroy(t *testing.T) {
 		in1 := time.Now()
 		time.Sleep(time.Second)
 		put(t, n, "K", "two")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for i := 2; i < 5; i++ { // three nodes know nothing yet
 			c.DelayLog(i, 300*time.Millisecond)
 		}
@@ -143,8 +143,8 @@ func TestDestroy(t *testing.T) {
 		for i := range c.Nodes {
 			c.DelayLog(i, 0)
 		}
-		c.Settled(time.Minute)
-		c.AllHold(path("K").NS, 1)
+		c.WaitSettled(time.Minute)
+		c.WaitShards(path("K").NS, 1)
 	})
 }
 
@@ -213,11 +213,11 @@ func TestLogClockAhead(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		time.Sleep(time.Second)
-		c.Broker.Jump(time.Minute)
+		c.Broker.AdvanceClock(time.Minute)
 		put(t, c.Nodes[0], "OTHER", "v")
-		c.Broker.Jump(-time.Minute)
+		c.Broker.AdvanceClock(-time.Minute)
 		put(t, c.Nodes[0], "K", "new")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		check := func(when string, wrong bool) {
 			t.Helper()
 			n := c.Nodes[0]

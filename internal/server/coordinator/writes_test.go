@@ -59,8 +59,8 @@ func TestBatchIsAtomic(t *testing.T) {
 		if err != nil || len(out.Written) != 3 || out.Written[0].Version != 1 || out.Written[1].PreviousValidTo.IsZero() {
 			t.Errorf("%+v, %v", out, err)
 		}
-		c.Settled(time.Minute)
-		c.AllHold(path("K").NS, 9)
+		c.WaitSettled(time.Minute)
+		c.WaitShards(path("K").NS, 9)
 	})
 }
 
@@ -289,11 +289,11 @@ func TestOperations(t *testing.T) {
 		if after := end(); after != before {
 			t.Errorf("questions about operations wrote %d records", after-before)
 		}
-		h := c.Begin("app", update("K", "w")).Stage(0)
+		h := c.Begin("app", update("K", "w")).PrepareAt(0)
 		if out, err := n.Gateway.Secrets.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "pending" {
 			t.Errorf("%+v, %v", out, err)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		if out, err := n.Gateway.Secrets.Operation(ctx, n.Session(), h.Tx); err != nil || out.State != "expired" {
 			t.Errorf("%+v, %v", out, err)
 		}

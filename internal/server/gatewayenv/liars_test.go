@@ -40,7 +40,7 @@ func TestLiarsLoseNoUpdateOfAFile(t *testing.T) {
 						c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
 					}
 					for _, liar := range c.Nodes[3:] {
-						liar.Lie.Set(hideWrites)
+						liar.AlterResponse.Set(hideWrites)
 					}
 					put(t, c.Nodes[0], "K", "new")
 					q := dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}

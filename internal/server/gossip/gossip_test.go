@@ -241,7 +241,7 @@ func TestRealNetwork(t *testing.T) {
 		t.Helper()
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
-		for limit := time.After(long.Patience); !ok(); {
+		for limit := time.After(long.Timeout); !ok(); {
 			select {
 			case <-tick.C:
 			case <-limit:

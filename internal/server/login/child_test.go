@@ -12,7 +12,7 @@ import (
 )
 
 func TestThreeGenerationsFitAToken(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		l, err := w.tryAs(0, "", "", w.issuer.Sign(job.With(issuer.Claims{"sub": "repo:acme/" + strings.Repeat("x", 500)})))
 		w.Must(err)
 		pass := l
@@ -31,17 +31,17 @@ func TestThreeGenerationsFitAToken(t *testing.T) {
 
 // Whoever has a token can sign children without a node, so the limits must hold where they are checked.
 func TestChildrenThatNoNodeWouldMake(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child := func(parent dsv.Secret, lifetime time.Duration) dsv.Secret {
 			chain, secret, err := w.signer(parent).Child("", auth.Link{ExpiresMicros: time.Now().Add(lifetime).UnixMicro()})
 			w.Must(err)
 			return chain.Text(secret, 3)
 		}
 		w.works(child(w.Token, time.Hour))
-		w.ended(child(w.Token, 25*time.Hour), dsv.KindUnauthenticated)
-		w.ended(child(child(w.Token, time.Hour), 2*time.Hour), dsv.KindUnauthenticated)
-		w.ended(child(w.login(0).Token, ttl+time.Second), dsv.KindUnauthenticated)
-		w.ended(child(w.Admin.Text(), time.Hour), dsv.KindUnauthenticated)
+		w.wantRefused(child(w.Token, 25*time.Hour), dsv.KindUnauthenticated)
+		w.wantRefused(child(child(w.Token, time.Hour), 2*time.Hour), dsv.KindUnauthenticated)
+		w.wantRefused(child(w.login(0).Token, ttl+time.Second), dsv.KindUnauthenticated)
+		w.wantRefused(child(w.Admin.Text(), time.Hour), dsv.KindUnauthenticated)
 		if l := w.child(w.Token, 1000*time.Hour); l.TTL != 24*3600 {
 			t.Errorf("a child lasts %d s", l.TTL)
 		}
@@ -49,7 +49,7 @@ func TestChildrenThatNoNodeWouldMake(t *testing.T) {
 }
 
 func TestAppRole(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		parent, id := w.Grant("app", auth.Read|auth.Create, "shop")
 		time.Sleep(time.Second)
 		half := func(token dsv.Secret) string { return strings.Split(string(token.Reveal()), ".")[2] }
@@ -74,6 +74,6 @@ func TestAppRole(t *testing.T) {
 		w.Must(err)
 		w.wantKind(w.revoke(parent), dsv.KindInvalid)
 		w.set(auth.Revocation(id), nil)
-		w.ended(l.Token, dsv.KindUnauthenticated)
+		w.wantRefused(l.Token, dsv.KindUnauthenticated)
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // A node that has got hold of a whole JWT asks another, as a gateway does. The ordinary issuer is the control.
 func TestMembersEndorseNoEndToEndPassForANode(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.set(auth.IssuerSetting(dsv.Issuer{
 			PolicyItem: named("ci-e2e"), Kind: dsv.IssuerJWT, Issuer: w.issuer.URL, Keys: w.issuer.JWKS(), EndToEnd: true,
 		}))

@@ -36,9 +36,11 @@ type world struct {
 	issuer *issuer.Issuer
 }
 
-func play(t *testing.T, f func(*testing.T, *world)) { playWith(t, core.Options{Partitions: 2}, f) }
+func withWorld(t *testing.T, f func(*testing.T, *world)) {
+	withWorldOptions(t, core.Options{Partitions: 2}, f)
+}
 
-func playWith(t *testing.T, opt core.Options, f func(*testing.T, *world)) {
+func withWorldOptions(t *testing.T, opt core.Options, f func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{Cluster: core.New(t, opt), t: t}
 		l, err := w.Net.Listen("tcp", issuerHost+":443")
@@ -151,12 +153,12 @@ func (w *world) works(token dsv.Secret) {
 }
 
 // wantRefused checks that every node refuses a token as a gateway, and as a holder whose gateway checks nothing.
-func (w *world) ended(token dsv.Secret, atHolders dsv.Kind) {
+func (w *world) wantRefused(token dsv.Secret, atHolders dsv.Kind) {
 	w.t.Helper()
 	for i, n := range w.Nodes {
 		_, err := n.Gateway.Auth.Authenticate(w.t.Context(), token)
 		w.wantKind(err, dsv.KindUnauthenticated)
-		w.wantKind(w.askHolder(i, w.signer(token)), atHolders)
+		w.wantKind(w.queryHolder(i, w.signer(token)), atHolders)
 	}
 }
 
@@ -168,7 +170,7 @@ func (w *world) signer(token dsv.Secret) *auth.Signer {
 }
 
 // queryHolder asks a holder about the secret, from the next node.
-func (w *world) askHolder(i int, signer *auth.Signer) error {
+func (w *world) queryHolder(i int, signer *auth.Signer) error {
 	from := w.Nodes[(i+1)%len(w.Nodes)]
 	g := from.Peers.Gather(w.t.Context(), []dsv.NodeID{w.Nodes[i].ID},
 		replica.FetchRequest{Path: secret}, peer.Proof{Caller: signer, Verbs: auth.Read})

@@ -18,7 +18,7 @@ import (
 const minFetchInterval = 10 * time.Second
 
 func TestRotatedAndWithdrawnKeys(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		first := w.issuer.Sign(job)
 		w.wantReason("the first key", w.try(first), "")
 		time.Sleep(minFetchInterval)
@@ -37,7 +37,7 @@ func TestRotatedAndWithdrawnKeys(t *testing.T) {
 }
 
 func TestUnknownKeyIDsCostFewFetches(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		key := issuer.NewKey("ES256")
 		for i := range 100 {
 			key.ID = fmt.Sprint(i)
@@ -51,7 +51,7 @@ func TestUnknownKeyIDsCostFewFetches(t *testing.T) {
 }
 
 func TestBadAnswersLeaveTheKeys(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.login(0)
 		unknown := issuer.NewKey("ES256").Sign(issuer.Claims{"iss": w.issuer.URL})
 		fails := func(says string) {
@@ -89,7 +89,7 @@ func TestBadAnswersLeaveTheKeys(t *testing.T) {
 }
 
 func TestAChangedIssuerLosesItsKeys(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.login(0)
 		before := w.rows(state.IssuerKeyRows)
 		distrusted := *w.policy().IssuerNamed("ci")
@@ -107,7 +107,7 @@ func TestAChangedIssuerLosesItsKeys(t *testing.T) {
 
 // Only n1 and n2 have got a key that the issuer does not have. The others do not take it from them.
 func TestEachNodeFetchesItsOwnKeys(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		genuine := w.issuer.Key()
 		w.issuer.SetKeys(issuer.NewKey("ES256"))
 		jwt := w.issuer.Sign(job)

@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-func TestAPassWorksEverywhereUntilItEnds(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestAPassWorksEverywhereUntilItExpires(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		l := w.login(2)
 		if l.Name != subject || l.Role != "deploy" || l.TTL != 120 || !regexp.MustCompile(`^login:[a-z2-7]{26}$`).MatchString(l.Caller) {
 			t.Errorf("%+v", l)
@@ -34,13 +34,13 @@ func TestAPassWorksEverywhereUntilItEnds(t *testing.T) {
 		}
 		last := w.child(l.Token, time.Hour)
 		time.Sleep(time.Microsecond)
-		w.ended(l.Token, dsv.KindUnauthenticated)
-		w.ended(last.Token, dsv.KindUnauthenticated)
+		w.wantRefused(l.Token, dsv.KindUnauthenticated)
+		w.wantRefused(last.Token, dsv.KindUnauthenticated)
 	})
 }
 
 func TestTheCallerOutlivesItsPasses(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		n, path := w.Nodes[0], core.Path("shop/dev", "NEW")
 		first, second := w.login(0), w.child(w.login(1).Token, 0)
 		for _, l := range []dsv.Login{first, second} {
@@ -66,7 +66,7 @@ func TestTheCallerOutlivesItsPasses(t *testing.T) {
 }
 
 func TestClaims(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.bind("ci", "exact", map[string][]string{"sub": {subject}, "runner.id": {"7"}})
 		now := time.Now().Unix()
 		for _, tt := range []struct {
@@ -123,7 +123,7 @@ func TestClaims(t *testing.T) {
 }
 
 func TestOnlyTheIssuersKeysCount(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		generation, foreign := issuer.NewKey("ES256"), issuer.NewKey("ES256")
 		rsa := w.issuer.Key()
 		w.issuer.SetKeys(generation, rsa)
@@ -150,7 +150,7 @@ func TestOnlyTheIssuersKeysCount(t *testing.T) {
 }
 
 func TestKubernetesClustersWithOneIss(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		const iss, account = "kubernetes/default", "system:serviceaccount:shop:web"
 		pod := issuer.Claims{"iss": iss, "aud": []string{"dsv"}, "sub": account,
 			"kubernetes.io": issuer.Claims{"namespace": "shop", "serviceaccount": issuer.Claims{"name": "web"}}}
@@ -171,7 +171,7 @@ func TestKubernetesClustersWithOneIss(t *testing.T) {
 }
 
 func TestSPIFFE(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		key, ca, foreign := issuer.NewKey("ES256"), issuer.NewKey("ES256"), issuer.NewKey("ES256")
 		key.Use, ca.Use, foreign.Use = "jwt-svid", "x509-svid", "jwt-svid"
 		w.paste("spire", dsv.IssuerSPIFFE, "example.org", key, ca)
@@ -197,18 +197,18 @@ func TestSPIFFE(t *testing.T) {
 }
 
 func TestRightsFollowTheRole(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		l := w.login(0)
 		w.works(l.Token)
 		w.setRole("list")
 		w.wantKind(w.read(w.Nodes[0], l.Token), dsv.KindDenied)
-		w.wantKind(w.askHolder(1, w.signer(l.Token)), dsv.KindDenied)
+		w.wantKind(w.queryHolder(1, w.signer(l.Token)), dsv.KindDenied)
 		w.setRole("read")
 		w.works(l.Token)
 	})
 }
 
-func TestSettingsEndPasses(t *testing.T) {
+func TestSettingsRevokePasses(t *testing.T) {
 	for name, change := range map[string]func(*world){
 		"binding changed": func(w *world) { w.set(auth.BindingSetting(w.policy().Bindings()[0].Describe(w.policy()))) },
 		"issuer changed":  func(w *world) { w.set(auth.IssuerSetting(*w.policy().Issuers()[0])) },
@@ -224,13 +224,13 @@ func TestSettingsEndPasses(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, func(t *testing.T, w *world) {
+			withWorld(t, func(t *testing.T, w *world) {
 				l := w.login(0)
 				child := w.child(l.Token, 0)
 				w.works(child.Token)
 				change(w)
-				w.ended(l.Token, dsv.KindUnauthenticated)
-				w.ended(child.Token, dsv.KindUnauthenticated)
+				w.wantRefused(l.Token, dsv.KindUnauthenticated)
+				w.wantRefused(child.Token, dsv.KindUnauthenticated)
 			})
 		})
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-func TestALogoutEndsOneCallersLogins(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestALogoutRevokesOneCallersLogins(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.set(auth.BindingSetting(group("a", "deploy")))
 		w.set(auth.BindingSetting(group("b", "deploy")))
 		elsewhere := issuer.NewKey("ES256")
@@ -30,7 +30,7 @@ func TestALogoutEndsOneCallersLogins(t *testing.T) {
 		logout := crypt.Must(auth.LogoutSetting(bea, 0))
 		w.Must(w.put(w.Admin, logout))
 		for _, l := range []dsv.Login{first, second, child} {
-			w.ended(l.Token, dsv.KindUnauthenticated)
+			w.wantRefused(l.Token, dsv.KindUnauthenticated)
 		}
 		w.works(carl.Token)
 		w.works(namesake.Token)
@@ -53,15 +53,15 @@ func TestALogoutEndsOneCallersLogins(t *testing.T) {
 			t.Fatalf("a second logout with the first revision: %v", e)
 		}
 		w.Must(w.put(w.Admin, crypt.Must(auth.LogoutSetting(bea, 1))))
-		w.ended(again.Token, dsv.KindUnauthenticated)
+		w.wantRefused(again.Token, dsv.KindUnauthenticated)
 
 		w.wantKind(w.put(w.Admin, auth.Deletion(auth.LogoutType, logout.GetId())), dsv.KindInvalid)
 		w.wantKind(w.put(w.Admin, crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Issuer: "typo", Name: "bea"}, 0))), dsv.KindNotFound)
 	})
 }
 
-func TestALogoutOfAnAccessorEndsOneTokenAndItsChildren(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestALogoutOfAnAccessorRevokesOneTokenAndItsChildren(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		static, _ := w.Grant("app", auth.Read, "shop")
 		pass, sibling := w.login(0), w.login(0)
 		child := w.child(pass.Token, 0)
@@ -70,7 +70,7 @@ func TestALogoutOfAnAccessorEndsOneTokenAndItsChildren(t *testing.T) {
 			w.Must(w.put(w.Admin, crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Accessor: w.signer(l.Token).Chain.Accessor().String()}, 0))))
 		}
 		for _, l := range []dsv.Login{pass, child, ofStatic} {
-			w.ended(l.Token, dsv.KindUnauthenticated)
+			w.wantRefused(l.Token, dsv.KindUnauthenticated)
 		}
 		w.works(sibling.Token)
 		w.works(static)

@@ -29,7 +29,7 @@ func (w *world) put(by auth.Token, s *auth.Setting) error {
 }
 
 func TestAPrefixAdminOnlySigns(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		lead := auth.NewToken()
 		w.wantKind(w.put(w.Admin, crypt.Must(prefixAdmin(lead))), dsv.KindDenied)
 		w.set(prefixAdmin(lead))
@@ -37,17 +37,17 @@ func TestAPrefixAdminOnlySigns(t *testing.T) {
 		signed := func([]byte) bool { return true }
 		_, err := w.Nodes[0].Gateway.Auth.Authenticate(t.Context(), lead.Text())
 		w.wantKind(err, dsv.KindDenied)
-		w.wantKind(w.askHolder(0, w.signer(lead.Text())), dsv.KindDenied)
+		w.wantKind(w.queryHolder(0, w.signer(lead.Text())), dsv.KindDenied)
 		w.wantKind(w.Nodes[0].Rep.Settings.VerifyAdmin(lead.ID, signed), dsv.KindDenied)
 		w.wantKind(w.Nodes[0].Rep.Settings.VerifyBackup(lead.ID, signed), dsv.KindDenied)
 		chain, childSecret, err := w.signer(lead.Text()).Child("", auth.Link{ExpiresMicros: time.Now().Add(time.Hour).UnixMicro()})
 		w.Must(err)
-		w.ended(chain.Text(childSecret, 3), dsv.KindUnauthenticated)
+		w.wantRefused(chain.Text(childSecret, 3), dsv.KindUnauthenticated)
 	})
 }
 
 func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		lead := auth.NewToken()
 		w.set(prefixAdmin(lead))
 		w.Must(w.put(lead, crypt.Must(teamRole("shop:read"))))
@@ -82,7 +82,7 @@ func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
 		w.wantKind(w.put(lead, crypt.Must(teamRole("shop:late"))), dsv.KindDenied)
 		w.works(team.Token)
 		w.Must(w.put(w.Admin, auth.Deletion(auth.BindingType, binding.Id)))
-		w.ended(team.Token, dsv.KindUnauthenticated)
+		w.wantRefused(team.Token, dsv.KindUnauthenticated)
 		w.works(other.Token)
 	})
 }
@@ -107,6 +107,6 @@ func TestPrefixAdminsAndNarrowChildrenNeedTheirLevel(t *testing.T) {
 			}
 		}
 		w.Must(node.Gateway.Logins.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Token: child.Token}))
-		w.ended(child.Token, dsv.KindUnauthenticated)
+		w.wantRefused(child.Token, dsv.KindUnauthenticated)
 	})
 }

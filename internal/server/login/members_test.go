@@ -32,7 +32,7 @@ const (
 func record(n *core.Node) func() map[byte][][]byte {
 	var mu sync.Mutex
 	seen := map[byte][][]byte{}
-	n.Sees.Set(func(kind byte, request []byte) {
+	n.OnRequest.Set(func(kind byte, request []byte) {
 		mu.Lock()
 		defer mu.Unlock()
 		seen[kind] = append(seen[kind], bytes.Clone(request))
@@ -46,7 +46,7 @@ func record(n *core.Node) func() map[byte][][]byte {
 
 func TestAMemberCannotUseWhatItSees(t *testing.T) {
 	for _, algorithm := range []string{"RS256", "ES256"} {
-		play(t, func(t *testing.T, w *world) {
+		withWorld(t, func(t *testing.T, w *world) {
 			if algorithm != w.issuer.Key().Algorithm {
 				w.issuer.SetKeys(issuer.NewKey(algorithm))
 			}
@@ -55,7 +55,7 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 			text := w.issuer.Sign(job)
 			l, err := w.tryAs(0, "", "", text)
 			w.Must(err)
-			w.Must(w.askHolder(1, w.signer(l.Token)))
+			w.Must(w.queryHolder(1, w.signer(l.Token)))
 			synctest.Wait()
 			seen := seenSoFar()
 
@@ -90,7 +90,7 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 			impostor.Chain = chain
 			child, childSecret, err := impostor.Child("", auth.Link{ExpiresMicros: chain.ExpiresMicros()})
 			w.Must(err)
-			w.ended(child.Text(childSecret, 3), dsv.KindUnauthenticated)
+			w.wantRefused(child.Text(childSecret, 3), dsv.KindUnauthenticated)
 			w.wantKind(member.Logins.Revoke(t.Context(), impostor, impostor.Chain), dsv.KindUnavailable)
 			w.works(l.Token)
 		})
@@ -98,7 +98,7 @@ func TestAMemberCannotUseWhatItSees(t *testing.T) {
 }
 
 func TestFewerThanKMembersMakeNoToken(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		genuine := w.signer(w.login(0).Token).Chain
 		generation := auth.NewToken()
 		pass := *genuine.Pass
@@ -117,7 +117,7 @@ func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 
 		for _, more := range [][]auth.Endorsement{nil, {by(0), by(1)}, {formerStore}, {relabelled}, {{}}, genuine.Endorsements[:3]} {
 			made := token(slices.Concat([]auth.Endorsement{by(0), by(1)}, more)...)
-			w.ended(made, dsv.KindUnavailable)
+			w.wantRefused(made, dsv.KindUnavailable)
 			w.wantKind(w.Nodes[0].Logins.Revoke(t.Context(), w.signer(made), w.signer(made).Chain), dsv.KindUnavailable)
 		}
 		w.works(token(by(0), by(1), by(2)))
@@ -125,7 +125,7 @@ func TestFewerThanKMembersMakeNoToken(t *testing.T) {
 }
 
 func TestARemovedMemberNoLongerCounts(t *testing.T) {
-	playWith(t, core.Options{Nodes: 6}, func(t *testing.T, w *world) {
+	withWorldOptions(t, core.Options{Nodes: 6}, func(t *testing.T, w *world) {
 		spare := slices.IndexFunc(w.Nodes, func(n *core.Node) bool { return n.Rank(secret.NS) < 0 })
 		w.Cut(spare, (spare+1)%6)
 		w.Cut(spare, (spare+2)%6)
@@ -135,11 +135,11 @@ func TestARemovedMemberNoLongerCounts(t *testing.T) {
 		removed.Stop()
 		w.works(l.Token)
 
-		w.Enforce(w.Config().RemoveMember(removed.ID), 0, commitlog.Control)
+		w.ActivateConfig(w.Config().RemoveMember(removed.ID), 0, commitlog.Control)
 		time.Sleep(time.Second)
 		holder := (spare + 1) % 6
 		w.wantKind(w.read(w.Nodes[holder], l.Token), dsv.KindUnauthenticated)
-		w.wantKind(w.askHolder(holder, w.signer(l.Token)), dsv.KindUnavailable)
+		w.wantKind(w.queryHolder(holder, w.signer(l.Token)), dsv.KindUnavailable)
 	})
 }
 
@@ -161,7 +161,7 @@ func TestLoginsNeedTheirLevel(t *testing.T) {
 
 // The gateway has a genuine JWT here, and a proof for whatever it asks.
 func TestMembersCheckWhatTheGatewayAsks(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		genuine := *w.signer(w.login(0).Token).Chain.Pass
 		key := crypt.Must(jwt.ParseKeySet([]byte(w.issuer.JWKS()), jwt.UseSignature)).Keys[0]
 		same := func(*auth.Pass) {}
@@ -205,7 +205,7 @@ func TestMembersCheckWhatTheGatewayAsks(t *testing.T) {
 }
 
 func TestHoldersCheckTheAuthorOfAWrite(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		l := w.login(0)
 		for _, change := range []func(*auth.Caller, *auth.Signer){
 			func(c *auth.Caller, _ *auth.Signer) { c.ID = auth.LoginPrefix + strings.Repeat("a", 26) },
@@ -221,9 +221,9 @@ func TestHoldersCheckTheAuthorOfAWrite(t *testing.T) {
 }
 
 func TestFalseEndorsementsSpoilNoPass(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		for _, n := range w.Nodes[1:3] {
-			n.Lie.Set(func(kind byte, answer []byte) []byte {
+			n.AlterResponse.Set(func(kind byte, answer []byte) []byte {
 				if kind == kindEndorse {
 					return wire.Marshal(&wire.Endorsement{Signature: make([]byte, ed25519.SignatureSize)})
 				}

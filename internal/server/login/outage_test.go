@@ -9,7 +9,7 @@ import (
 )
 
 func TestLoginWithoutKafkaIssuerAndTwoNodes(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.login(0)
 		w.issuer.Close()
 		for i := range 3 {
@@ -20,7 +20,7 @@ func TestLoginWithoutKafkaIssuerAndTwoNodes(t *testing.T) {
 		}
 		w.Nodes[3].Crash()
 		w.Nodes[4].Crash()
-		w.Hear(20)
+		w.ExchangeInfo(20)
 		l := w.login(1)
 		w.works(l.Token)
 		w.Must(w.revoke(l.Token))
@@ -34,7 +34,7 @@ func TestLoginWithoutKafkaIssuerAndTwoNodes(t *testing.T) {
 }
 
 func TestSilentMembersDelayALoginOnlyBriefly(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.Cut(0, 1)
 		w.Cut(0, 2)
 		began := time.Now()
@@ -46,7 +46,7 @@ func TestSilentMembersDelayALoginOnlyBriefly(t *testing.T) {
 }
 
 func TestAPassOutlivesTwoCrashes(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		l := w.login(0)
 		for i := range w.Nodes {
 			w.restart(i, (*core.Node).Stop)
@@ -56,13 +56,13 @@ func TestAPassOutlivesTwoCrashes(t *testing.T) {
 		w.restart(1, (*core.Node).Crash)
 		w.works(l.Token)
 		w.restart(2, (*core.Node).Crash)
-		w.ended(l.Token, dsv.KindUnavailable)
+		w.wantRefused(l.Token, dsv.KindUnavailable)
 		w.works(w.login(0).Token)
 	})
 }
 
 func TestAGatewayThatLagsRefusesNobody(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.CutLog(4)
 		w.bind("ci", "new", map[string][]string{"sub": {subject}})
 		l, err := w.tryAs(0, "ci", "new", w.issuer.Sign(job))
@@ -75,7 +75,7 @@ func TestAGatewayThatLagsRefusesNobody(t *testing.T) {
 		for i := range 3 {
 			w.restart(i, (*core.Node).Crash)
 		}
-		w.Hear(10)
+		w.ExchangeInfo(10)
 		l = w.login(0)
 		w.wantKind(w.read(w.Nodes[4], l.Token), dsv.KindUnavailable)
 		w.HealLog(4)

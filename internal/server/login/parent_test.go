@@ -33,15 +33,15 @@ func (w *world) signedChild(parent dsv.Secret, keeps auth.Narrowing) dsv.Secret 
 }
 
 func TestAParentRevokesItsChildByAccessor(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		for _, parent := range []dsv.Secret{w.Token, w.login(0).Token, w.child(w.Token, 0).Token} {
 			child := crypt.Must(w.narrow(parent, dsv.ChildRequest{Verbs: []string{"read"}}))
 			sibling, grandchild := w.child(parent, 0), w.child(child.Token, 0)
 			ref := dsv.TokenRef{Accessor: child.Accessor}
-			for _, stranger := range []dsv.Secret{sibling.Token, grandchild.Token, w.login(0).Token} {
-				_, err := w.lookUp(stranger, ref)
+			for _, outsider := range []dsv.Secret{sibling.Token, grandchild.Token, w.login(0).Token} {
+				_, err := w.lookUp(outsider, ref)
 				w.wantKind(err, dsv.KindDenied)
-				w.wantKind(w.revokeOther(stranger, ref), dsv.KindDenied)
+				w.wantKind(w.revokeOther(outsider, ref), dsv.KindDenied)
 			}
 			found, err := w.lookUp(parent, ref)
 			if err != nil || found.Accessor != child.Accessor || found.Caller.VerbsOn(secret) != auth.Read {
@@ -52,8 +52,8 @@ func TestAParentRevokesItsChildByAccessor(t *testing.T) {
 			for range 2 {
 				w.Must(w.revokeOther(parent, ref))
 			}
-			w.ended(child.Token, dsv.KindUnauthenticated)
-			w.ended(grandchild.Token, dsv.KindUnauthenticated)
+			w.wantRefused(child.Token, dsv.KindUnauthenticated)
+			w.wantRefused(grandchild.Token, dsv.KindUnauthenticated)
 			_, err = w.lookUp(parent, ref)
 			w.wantKind(err, dsv.KindNotFound)
 			w.works(parent)
@@ -63,19 +63,19 @@ func TestAParentRevokesItsChildByAccessor(t *testing.T) {
 }
 
 func TestAMemberFetchesAParentsNote(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child := w.child(w.Token, 0)
 		w.restart(4, func(n *core.Node) {
 			n.Crash()
 			w.Must(w.revokeOther(w.Token, dsv.TokenRef{Accessor: child.Accessor}))
 		})
-		w.Hear(2)
-		w.ended(child.Token, dsv.KindUnauthenticated)
+		w.ExchangeInfo(2)
+		w.wantRefused(child.Token, dsv.KindUnauthenticated)
 	})
 }
 
 func TestMembersRefuseTheNoteOfAnyoneElse(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child, sibling := w.child(w.Token, 0).Token, w.child(w.Token, 0).Token
 		chain := w.signer(child).Chain
 		for _, by := range []dsv.Secret{sibling, w.child(child, 0).Token} {
@@ -88,7 +88,7 @@ func TestMembersRefuseTheNoteOfAnyoneElse(t *testing.T) {
 
 // A revocation must never report success while the token that was meant lives on.
 func TestARevocationByAMistypedNameFails(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child := w.child(w.Token, time.Minute)
 		mistype := func(text []byte, i int) []byte {
 			text = slices.Clone(text)
@@ -116,7 +116,7 @@ func TestARevocationByAMistypedNameFails(t *testing.T) {
 }
 
 func TestEveryHolderAppliesEveryLink(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.set(auth.RoleSetting(dsv.Role{PolicyItem: named("other"), Rules: []dsv.Rule{{Prefix: "other", Verbs: []string{"read"}}}}))
 		parent := auth.NewToken()
 		w.set(auth.Issue(parent, auth.TokenRequest{Name: "both", Roles: []string{"deploy", "other"}}))
@@ -124,7 +124,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 			t.Helper()
 			for i, n := range w.Nodes {
 				w.wantKind(w.read(n, token), dsv.KindDenied)
-				w.wantKind(w.askHolder(i, w.signer(token)), dsv.KindDenied)
+				w.wantKind(w.queryHolder(i, w.signer(token)), dsv.KindDenied)
 			}
 		}
 		w.works(crypt.Must(w.narrow(parent.Text(), dsv.ChildRequest{Roles: []string{"deploy"}, Verbs: []string{"read"}})).Token)
@@ -142,7 +142,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 				link := widened.Chain.Links[0]
 				link.Narrowing = keeps
 				widened.Chain = auth.NewChain(auth.Chain{Static: parent.ID, Links: []auth.Link{link}})
-				w.wantKind(w.askHolder(2, widened), dsv.KindUnauthenticated)
+				w.wantKind(w.queryHolder(2, widened), dsv.KindUnauthenticated)
 			}
 		}
 
@@ -156,7 +156,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 }
 
 func TestANarrowChildHasItsOwnKeysAndOutcomes(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		as := func(action string) *coordinator.Session {
 			return w.Nodes[0].As(crypt.Must(w.narrow(w.Token, dsv.ChildRequest{Verbs: []string{action}})).Token)
 		}

@@ -75,7 +75,7 @@ func (w *world) offer(chain *auth.Chain, r auth.Renewal) (accepted int) {
 func in(d time.Duration) int64 { return time.Now().Add(d).UnixMicro() }
 
 func TestRenewalsExtendAPassUpToItsMaximum(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.rebind(func(b *dsv.Binding) { b.TTLSeconds = 20 })
 		fixed := w.login(0).Token
 		w.rebind(func(b *dsv.Binding) { b.MaxTTLSeconds = 45 })
@@ -86,8 +86,8 @@ func TestRenewalsExtendAPassUpToItsMaximum(t *testing.T) {
 		w.renew(pass, time.Hour, step)
 		w.renew(pass, time.Second, step)
 		time.Sleep(15 * time.Second)
-		w.ended(fixed, dsv.KindUnauthenticated)
-		w.ended(abandoned, dsv.KindUnavailable)
+		w.wantRefused(fixed, dsv.KindUnauthenticated)
+		w.wantRefused(abandoned, dsv.KindUnavailable)
 		w.renew(pass, 0, 15*time.Second)
 		w.renew(child, 0, 15*time.Second)
 		time.Sleep(10 * time.Second)
@@ -95,13 +95,13 @@ func TestRenewalsExtendAPassUpToItsMaximum(t *testing.T) {
 		_, err := w.write(w.Nodes[0].As(pass), core.Path("shop/dev", "NEW"), "")
 		w.Must(err)
 		time.Sleep(5 * time.Second)
-		w.ended(pass, dsv.KindUnauthenticated)
-		w.ended(child, dsv.KindUnauthenticated)
+		w.wantRefused(pass, dsv.KindUnauthenticated)
+		w.wantRefused(child, dsv.KindUnauthenticated)
 	})
 }
 
-func TestAChildEndsWhenItsParentLapses(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestAChildExpiresWithItsParent(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		parent := w.childFor(w.Token, periodic)
 		child := w.childFor(parent, auth.Lifetime{TTL: time.Second, Max: auth.DefaultChildMax})
 		native := w.child(parent, time.Hour).Token
@@ -111,26 +111,26 @@ func TestAChildEndsWhenItsParentLapses(t *testing.T) {
 			w.renew(parent, time.Hour, step)
 		}
 		w.works(child)
-		w.ended(native, dsv.KindUnauthenticated)
+		w.wantRefused(native, dsv.KindUnauthenticated)
 		time.Sleep(step)
-		w.ended(child, dsv.KindUnavailable)
+		w.wantRefused(child, dsv.KindUnavailable)
 
 		limited := w.signer(w.child(w.Token, step).Token)
-		end, lease := periodic.ForChild(time.Now().Add(-time.Second), 0)
-		chain, text, err := limited.Child("", auth.Link{ExpiresMicros: end, Lease: lease})
+		expiry, lease := periodic.ForChild(time.Now().Add(-time.Second), 0)
+		chain, text, err := limited.Child("", auth.Link{ExpiresMicros: expiry, Lease: lease})
 		w.Must(err)
-		w.ended(chain.Text(text, 3), dsv.KindUnauthenticated)
+		w.wantRefused(chain.Text(text, 3), dsv.KindUnauthenticated)
 	})
 }
 
 func TestRenewalsNeedNoLog(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		pass := w.periodicPass()
 		for i := range w.Nodes {
 			w.CutLog(i)
 		}
 		for range 3 {
-			w.Hear(10)
+			w.ExchangeInfo(10)
 			w.renew(pass, 0, step)
 		}
 		w.works(pass)
@@ -138,35 +138,35 @@ func TestRenewalsNeedNoLog(t *testing.T) {
 }
 
 func TestRenewalsCarryAPassOverNewStores(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		pass := w.periodicPass()
 		revoked := w.childFor(pass, auth.Lifetime{TTL: time.Hour, Periodic: true})
 		w.Must(w.revoke(revoked))
 		for i := range w.Nodes {
 			w.restart(i, (*core.Node).Crash)
-			w.Hear(2)
+			w.ExchangeInfo(2)
 			w.renew(pass, 0, step)
 		}
 		w.restart(4, (*core.Node).Wipe)
-		w.Hear(2)
+		w.ExchangeInfo(2)
 		w.renew(pass, 0, step)
 		w.works(w.child(pass, 0).Token)
-		w.ended(revoked, dsv.KindUnauthenticated)
+		w.wantRefused(revoked, dsv.KindUnauthenticated)
 
 		child := w.childFor(w.Token, auth.Lifetime{TTL: time.Second, Max: time.Hour})
 		w.renew(child, time.Minute, time.Minute)
 		for i := range 3 {
 			w.restart(i, (*core.Node).Crash)
 		}
-		w.ended(pass, dsv.KindUnavailable)
+		w.wantRefused(pass, dsv.KindUnavailable)
 		w.restart(4, (*core.Node).Wipe)
-		w.Hear(2)
+		w.ExchangeInfo(2)
 		w.works(child)
 	})
 }
 
 func TestAGatewayThatMissedARenewalDoesNotRefuseTheToken(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child := w.childFor(w.Token, auth.Lifetime{TTL: 5 * time.Second, Max: time.Hour})
 		for i := range 4 {
 			w.Cut(i, 4)
@@ -184,7 +184,7 @@ func TestAGatewayThatMissedARenewalDoesNotRefuseTheToken(t *testing.T) {
 }
 
 func TestMembersCheckARenewal(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		text := w.periodicPass()
 		pass := w.signer(text)
 		limited := w.signer(w.childFor(w.Token, auth.Lifetime{TTL: time.Second, Max: step}))
@@ -203,13 +203,13 @@ func TestMembersCheckARenewal(t *testing.T) {
 		few.Endorsements = append(few.Endorsements[:2], few.Endorsements[0])
 		time.Sleep(step)
 		refused("of a lapsed token, with two endorsers", pass.Chain, few)
-		w.ended(text, dsv.KindUnavailable)
+		w.wantRefused(text, dsv.KindUnavailable)
 	})
 }
 
 // The renewals are endorsed as late and reach as far as they can, and no node sees them before the revocations.
 func TestAWithheldRenewalDoesNotOutlastARevocation(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		early, late := w.periodicPass(), w.childFor(w.Token, periodic)
 		time.Sleep(step - time.Second)
 		withheld := map[*auth.Chain]auth.Renewal{}
@@ -225,8 +225,8 @@ func TestAWithheldRenewalDoesNotOutlastARevocation(t *testing.T) {
 				t.Errorf("%d nodes take the renewal as genuine", accepted)
 			}
 		}
-		w.ended(early, dsv.KindUnauthenticated)
-		w.ended(late, dsv.KindUnauthenticated)
+		w.wantRefused(early, dsv.KindUnauthenticated)
+		w.wantRefused(late, dsv.KindUnauthenticated)
 
 		time.Sleep(2 * (step + jwt.Leeway))
 		rows := w.rows(state.RenewalRows) + w.rows(state.RevocationRows)
@@ -237,7 +237,7 @@ func TestAWithheldRenewalDoesNotOutlastARevocation(t *testing.T) {
 }
 
 func TestLoginsSurviveOnlyABindingThatWidens(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.PutRole(named("audit"), core.Rules("other=read"))
 		first := w.login(0).Token
 		for _, widen := range []func(*dsv.Binding){
@@ -266,33 +266,33 @@ func TestLoginsSurviveOnlyABindingThatWidens(t *testing.T) {
 			pass := w.login(0).Token
 			w.rebind(other)
 			w.rebind(func(b *dsv.Binding) { b.TTLSeconds++ })
-			w.ended(pass, dsv.KindUnauthenticated)
+			w.wantRefused(pass, dsv.KindUnauthenticated)
 		}
-		w.ended(first, dsv.KindUnauthenticated)
+		w.wantRefused(first, dsv.KindUnauthenticated)
 	})
 }
 
 func TestNothingLastsLongerBelowLevel6(t *testing.T) {
-	playWith(t, core.Options{Partitions: 2, Level: auth.RenewalLevel - 1}, func(t *testing.T, w *world) {
+	withWorldOptions(t, core.Options{Partitions: 2, Level: auth.RenewalLevel - 1}, func(t *testing.T, w *world) {
 		pass := w.login(0).Token
 		w.rebind(func(b *dsv.Binding) { b.MaxTTLSeconds = 3600 })
 		w.rebind(func(b *dsv.Binding) { b.Claims = map[string][]string{"nomad_namespace": {"shop"}} })
 		w.works(pass) // Both updates are void.
 		w.rebind(func(b *dsv.Binding) { b.TTLSeconds++ })
-		w.ended(pass, dsv.KindUnauthenticated)
+		w.wantRefused(pass, dsv.KindUnauthenticated)
 
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
 		_, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Lifetime: periodic})
 		w.wantKind(err, dsv.KindInvalid)
-		end, lease := periodic.ForChild(time.Now(), 0)
-		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: end, Lease: lease})
+		expiry, lease := periodic.ForChild(time.Now(), 0)
+		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: expiry, Lease: lease})
 		w.Must(err)
 		w.wantKind(w.read(w.Nodes[0], chain.Text(text, 3)), dsv.KindUnavailable)
 	})
 }
 
 func TestANomadJobLogsIn(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.bind("ci", "nomad", map[string][]string{"nomad_namespace": {"shop"}, "nomad_job_id": {"web"}})
 		task := w.issuer.Sign(job.With(map[string]any{"nomad_namespace": "shop", "nomad_job_id": "web"}))
 		w.works(crypt.Must(w.tryAs(0, "ci", "nomad", task)).Token)

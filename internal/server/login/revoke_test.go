@@ -16,33 +16,33 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-func TestRevocationEndsATokenAndItsChildren(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestRevocationCoversATokenAndItsChildren(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		pass, sibling := w.login(0).Token, w.login(0).Token
 		first, second := w.child(pass, 0).Token, w.child(pass, 0).Token
 		grandchild := w.child(first, 0).Token
 		w.works(grandchild)
 		w.Must(w.revoke(first))
-		w.ended(first, dsv.KindUnauthenticated)
-		w.ended(grandchild, dsv.KindUnauthenticated)
+		w.wantRefused(first, dsv.KindUnauthenticated)
+		w.wantRefused(grandchild, dsv.KindUnauthenticated)
 		w.works(second)
 
 		w.Must(w.revoke(pass))
 		for i := range w.Nodes {
 			w.restart(i, (*core.Node).Stop)
 		}
-		w.ended(pass, dsv.KindUnauthenticated)
-		w.ended(second, dsv.KindUnauthenticated)
+		w.wantRefused(pass, dsv.KindUnauthenticated)
+		w.wantRefused(second, dsv.KindUnauthenticated)
 		w.works(sibling)
 
 		respelled := w.signer(pass)
 		respelled.Chain = auth.NewChain(auth.Chain{Pass: respelled.Chain.Pass, Endorsements: respelled.Chain.Endorsements[1:]})
-		w.wantKind(w.askHolder(0, respelled), dsv.KindUnauthenticated)
+		w.wantKind(w.queryHolder(0, respelled), dsv.KindUnauthenticated)
 	})
 }
 
 func TestNodesFetchTheNotesThatTheyMissed(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		pass := w.login(0).Token
 		w.Nodes[3].Stop()
 		w.Nodes[4].Wipe()
@@ -53,8 +53,8 @@ func TestNodesFetchTheNotesThatTheyMissed(t *testing.T) {
 		w.Must(w.revoke(pass))
 		w.restart(3, (*core.Node).Stop)
 		w.restart(4, (*core.Node).Stop)
-		w.Hear(2)
-		w.ended(pass, dsv.KindUnauthenticated)
+		w.ExchangeInfo(2)
+		w.wantRefused(pass, dsv.KindUnauthenticated)
 		for _, n := range w.Nodes {
 			if notes := n.Logins.Stats().Notes; notes != children+1 {
 				t.Errorf("%s has %d notes", n.ID, notes)
@@ -64,7 +64,7 @@ func TestNodesFetchTheNotesThatTheyMissed(t *testing.T) {
 }
 
 func TestARevocationThatReachesTooFewSaysSo(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		pass := w.login(0).Token
 		for i := 2; i < 5; i++ {
 			w.Cut(0, i)
@@ -74,15 +74,15 @@ func TestARevocationThatReachesTooFewSaysSo(t *testing.T) {
 		for i := 2; i < 5; i++ {
 			w.Heal(0, i)
 		}
-		w.Hear(6)
-		w.ended(pass, dsv.KindUnauthenticated)
+		w.ExchangeInfo(6)
+		w.wantRefused(pass, dsv.KindUnauthenticated)
 	})
 }
 
 // Each login has a name of its own and is used at once. Every hundredth is revoked.
 func TestExpiredLoginsLeaveNothing(t *testing.T) {
 	long.Slow(t)
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.issuer.SetKeys(issuer.NewKey("ES256"))
 		type footprint struct{ rows, records, heap int64 }
 		after := func(logins int) footprint {
@@ -122,28 +122,28 @@ func TestExpiredLoginsLeaveNothing(t *testing.T) {
 }
 
 // Otherwise may-stop would let the next disk go, which may have the last copy of a note.
-func TestANodeIsNotWholeWithoutTheNotes(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+func TestANodeIsNotInSyncWithoutTheNotes(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
 		child := w.child(w.Token, 0).Token
 		w.Nodes[4].Stop()
 		w.Must(w.revoke(child))
 		w.restart(4, (*core.Node).Stop)
 		fresh := w.Nodes[4]
-		whole := func() bool {
+		inSync := func() bool {
 			info, err := w.Nodes[0].Peers.Info(t.Context(), fresh.ID)
 			w.Must(err)
 			return info.GetInSync()
 		}
 		w.Cut(4, 1)
 		fresh.Logins.OnNewestNote(w.Nodes[1].ID, w.Nodes[1].Logins.NewestNote())
-		if !fresh.Rep.Freshness.InSync() || whole() {
-			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.InSync(), whole())
+		if !fresh.Rep.Freshness.InSync() || inSync() {
+			t.Errorf("it has all shards: %v; and counts as whole, though it could not fetch notes: %v", fresh.Rep.Freshness.InSync(), inSync())
 		}
 		w.Heal(4, 1)
-		w.Hear(12)
-		if !whole() {
+		w.ExchangeInfo(12)
+		if !inSync() {
 			t.Error("it stays incomplete")
 		}
-		w.ended(child, dsv.KindUnauthenticated)
+		w.wantRefused(child, dsv.KindUnauthenticated)
 	})
 }

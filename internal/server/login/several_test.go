@@ -66,7 +66,7 @@ func (w *world) endorse(pass auth.Pass, text string) error {
 
 // An older dsvctl shows the field role, and calls a binding dead if no role has its role_id.
 func TestOlderClientsSeeAllRolesOfABinding(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		billing := w.reader("billing", "billing")
 		wiki := w.reader("wiki", "wiki/{team}")
 		b := group("finance", "billing", "wiki")
@@ -81,7 +81,7 @@ func TestOlderClientsSeeAllRolesOfABinding(t *testing.T) {
 }
 
 func TestRolesAndBindingsAddUp(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		billing := w.reader("billing", "billing")
 		w.reader("wiki", "wiki")
 		short := group("finance", "billing", "wiki")
@@ -110,13 +110,13 @@ func TestRolesAndBindingsAddUp(t *testing.T) {
 
 		second := w.policy().BindingNamed("ci", both.Bindings[1])
 		w.set(auth.BindingSetting(second.Describe(w.policy())))
-		w.ended(both.Token, dsv.KindUnauthenticated)
+		w.wantRefused(both.Token, dsv.KindUnauthenticated)
 		w.Nodes[0].As(lowest.Token)
 	})
 }
 
 func TestBindingsThatCannotAddUpAreNamed(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		var groups []string
 		for i := range auth.MaxBindings + 1 {
 			b := group(fmt.Sprint("g", i), "deploy")
@@ -143,7 +143,7 @@ func TestBindingsThatCannotAddUpAreNamed(t *testing.T) {
 }
 
 func TestAClaimFillsASegment(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.reader("own", "{team}/dev")
 		w.reader("other", "other/{team}")
 		b := group("teams", "own")
@@ -155,9 +155,9 @@ func TestAClaimFillsASegment(t *testing.T) {
 		}
 
 		w.works(w.loginAs(of("shop")).Token)
-		stranger := w.loginAs(of("sho"))
-		w.wantKind(w.read(w.Nodes[0], stranger.Token), dsv.KindDenied)
-		w.wantKind(w.askHolder(1, w.signer(stranger.Token)), dsv.KindDenied)
+		outsider := w.loginAs(of("sho"))
+		w.wantKind(w.read(w.Nodes[0], outsider.Token), dsv.KindDenied)
+		w.wantKind(w.queryHolder(1, w.signer(outsider.Token)), dsv.KindDenied)
 		w.wantRules(w.loginAs(of("shop").With(person("bea", "teams", "plain"))).Token, "other/{team}", "shop/dev")
 
 		for _, team := range []any{"", ".", "..", "*", "a/b", "shop:K", "a%2Fb", "a except b", "{team}", strings.Repeat("x", 64), 7, []string{"shop"}} {
@@ -169,7 +169,7 @@ func TestAClaimFillsASegment(t *testing.T) {
 }
 
 func TestMembersCheckEachBindingAndValue(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		for _, name := range []string{"a", "b"} {
 			b := group(name, "deploy")
 			b.Variables = map[string]string{"team": "team"}
@@ -213,7 +213,7 @@ func mailOf(address string) issuer.Claims {
 }
 
 func TestADomainHasNoLetterCase(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.set(auth.BindingSetting(mailBinding()))
 		for address, want := range map[string]dsv.Code{
 			"a@KIOSK.example":      "",
@@ -228,7 +228,7 @@ func TestADomainHasNoLetterCase(t *testing.T) {
 }
 
 func TestLevel5HasNoneOfIt(t *testing.T) {
-	playWith(t, core.Options{Partitions: 1, Level: auth.SeveralRolesLevel - 1}, func(t *testing.T, w *world) {
+	withWorldOptions(t, core.Options{Partitions: 1, Level: auth.SeveralRolesLevel - 1}, func(t *testing.T, w *world) {
 		w.reader("wiki", "wiki")
 		filled := group("filled", "deploy")
 		filled.Variables = map[string]string{"team": "team"}
@@ -255,7 +255,7 @@ func TestLevel5HasNoneOfIt(t *testing.T) {
 }
 
 func TestARefusalNamesTheWayOn(t *testing.T) {
-	play(t, func(t *testing.T, w *world) {
+	withWorld(t, func(t *testing.T, w *world) {
 		w.set(auth.BindingSetting(group("dev", "deploy")))
 		w.set(auth.BindingSetting(mailBinding()))
 		w.bind("ci", "nested", map[string][]string{"realm.roles": {"ops"}})

@@ -19,7 +19,7 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 			for _, n := range c.Nodes[:full] {
 				disks = append(disks, n.FillableDisk())
 			}
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 			roomy := c.Nodes[4]
 			readyForReads := func() bool {
 				n := &Node{peers: roomy.Peers, monitor: new(peerMonitor)}
@@ -40,8 +40,8 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 			for _, d := range disks {
 				d.Full.Store(true)
 			}
-			c.Tick(0)
-			c.Hear(2)
+			c.AppendBarrier(0)
+			c.ExchangeInfo(2)
 			wantFromFull("")
 			if !readyForReads() {
 				t.Error("full disks alone end the reads")
@@ -49,20 +49,20 @@ func TestARevocationBesideFullDisks(t *testing.T) {
 
 			_, err := roomy.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()))
 			c.Must(err)
-			c.Hear(1)
+			c.ExchangeInfo(1)
 			wantFromFull(dsv.CodeDiskFull)
 			if readyForReads() {
 				t.Error("a node is ready for reads, although too few give it shards")
 			}
 			for _, n := range c.Nodes[:full] {
-				n.Tell() // The nodes with room fall silent.
+				n.ObserveInfo() // The nodes with room fall silent.
 			}
 			wantFromFull(dsv.CodeDiskFull)
 
 			for _, d := range disks {
 				d.Full.Store(false)
 			}
-			c.Hear(2)
+			c.ExchangeInfo(2)
 			wantFromFull(dsv.CodeUnauthenticated)
 			if !readyForReads() {
 				t.Error("the reads do not resume")

@@ -29,7 +29,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 		c := core.New(t, core.Options{})
 		hostile := c.Nodes[4]
 		victim := c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "PASSWORD", Value: "s3cret"})
-		hostile.Applied(0, victim.All())
+		hostile.Applied(0, victim.PrepareAndCommit())
 		text, _ := c.Grant("thief", auth.Read, "mine")
 		mine := sameRanks(c, "app")
 
@@ -93,7 +93,7 @@ func sameRanks(c *core.Cluster, ns string) dsv.Path {
 }
 
 // combine rebuilds the value of a hand's first operation from shards.
-func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte) (dsv.Secret, error) {
+func combine(c *core.Cluster, n *core.Node, h *core.ManualTxn, shards map[int][]byte) (dsv.Secret, error) {
 	path := core.Path(h.NS.String(), "PASSWORD")
 	var v meta.Version
 	n.View(func(tx store.Txn) (err error) {

@@ -54,11 +54,11 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 		for _, n := range c.Nodes[1:] {
 			n.Ready()
 		}
-		var last *core.Hand
+		var last *core.ManualTxn
 		var off int64
 		for range 20 {
 			last = c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "A", Value: "v"}, core.Op{Kind: metapb.OpKind_PUT, Key: "B", Value: "w"})
-			last.Stage(1, 2, 3, 4)
+			last.PrepareAt(1, 2, 3, 4)
 			off = last.Commit()
 		}
 		s := &small{Store: badger.OpenMemory(), limit: 8 << 10}
@@ -78,7 +78,7 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 		if st := last.Status(0); st.State != meta.TxCommitted || st.Results[1].Version != 20 {
 			t.Errorf("the last batch is %+v", st)
 		}
-		if err := c.Begin("app", create("K", "v")).TryStage(0); err != nil {
+		if err := c.Begin("app", create("K", "v")).TryPrepareAt(0); err != nil {
 			t.Errorf("stage afterwards: %v", err)
 		}
 	})
@@ -91,8 +91,8 @@ func TestPauseWhileApplying(t *testing.T) {
 		n := c.Nodes[0]
 		st := hook(n)
 		h := c.Begin("app", create("K", "v"))
-		h.Stage(0, 1, 2, 3)
-		n.Applied(0, c.Tick(0))
+		h.PrepareAt(0, 1, 2, 3)
+		n.Applied(0, c.AppendBarrier(0))
 		began := time.Now()
 		once(&st.reserve, func() { time.Sleep(45 * time.Second) })
 		n.Applied(0, h.Commit())
@@ -112,11 +112,11 @@ func TestFullDiskWhileApplying(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		st := hook(n)
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		st.full.Store(true)
 		before := n.Rep.Partitions.Applied(0)
 		h := c.Begin("app", create("K", "v"))
-		h.Stage(1, 2, 3, 4)
+		h.PrepareAt(1, 2, 3, 4)
 		off := h.Commit()
 		c.Nodes[1].Applied(0, off)
 		time.Sleep(5 * time.Minute)
@@ -181,9 +181,9 @@ func TestCommitOfOtherBytes(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		h.Stage(1, 2, 3, 4)
+		h.PrepareAt(1, 2, 3, 4)
 		h.Caller = "other"
-		h.Stage(0)
+		h.PrepareAt(0)
 		h.Caller = "hand"
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)

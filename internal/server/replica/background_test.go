@@ -75,13 +75,13 @@ func TestAStoppedPartitionDoesNotStopTheScrub(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{Partitions: 2, Repair: true, Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		var h *core.Hand
+		var h *core.ManualTxn
 		for i := 0; h == nil || h.Tx.Partition != 1; i++ {
 			h = c.Begin(fmt.Sprint("ns", i), create("K", "v"))
 		}
-		n.Applied(1, h.All())
+		n.Applied(1, h.PrepareAndCommit())
 		for range 5 {
-			c.Tick(0)
+			c.AppendBarrier(0)
 		}
 		time.Sleep(3 * time.Second)
 		n.Crash()

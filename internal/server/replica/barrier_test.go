@@ -42,7 +42,7 @@ func TestBarrierIsNeverTheOneUnderWay(t *testing.T) {
 		var all []got
 		var wg sync.WaitGroup
 		ask := func() {
-			past := c.Tick(0) // the raw log has no delay
+			past := c.AppendBarrier(0) // the raw log has no delay
 			wg.Go(func() {
 				pos, err := n.Rep.Appender.Barrier(context.Background(), 0)
 				if err != nil {
@@ -107,7 +107,7 @@ func TestBarrierOnASilentLog(t *testing.T) {
 		}
 		c.HealLog(0)
 		c.Eventually(10*time.Second, func() error {
-			past := c.Tick(0)
+			past := c.AppendBarrier(0)
 			pos, err := n.Rep.Appender.Barrier(context.Background(), 0)
 			if err == nil && pos.Offset <= past {
 				t.Fatalf("a barrier at %d when the log ended at %d", pos.Offset, past)
@@ -137,7 +137,7 @@ func TestSettingsRevision(t *testing.T) {
 		for _, s := range void {
 			c.Append(commitlog.Control, c.Signed(s))
 		}
-		last := c.Tick(commitlog.Control)
+		last := c.AppendBarrier(commitlog.Control)
 		n.Applied(commitlog.Control, last)
 		if got := n.Rep.Partitions.Tokens().Revision(); got != rev {
 			t.Errorf("revision %d after records that change nothing", got)
@@ -190,7 +190,7 @@ func TestFirstPrepareAfterAnAbsence(t *testing.T) {
 		n.Stop()
 		for range 4 { // 20 s on the clock
 			time.Sleep(5 * time.Second)
-			c.Nodes[0].Applied(0, c.Tick(0))
+			c.Nodes[0].Applied(0, c.AppendBarrier(0))
 		}
 		c.DelayLog(4, 10*time.Millisecond)
 		n.Start()
@@ -198,12 +198,12 @@ func TestFirstPrepareAfterAnAbsence(t *testing.T) {
 		if h.Tx.T0 <= n.Rep.Partitions.EstimateE(0)+10*seconds {
 			t.Error("the node has read the log already: this shows nothing")
 		}
-		if err := h.TryStage(4); err != nil {
+		if err := h.TryPrepareAt(4); err != nil {
 			t.Error(err)
 		}
 		far := c.BeginAt("app", c.Nodes[0].Rep.Partitions.EstimateE(0)+200*seconds, create("K", "v"))
 		began := time.Now()
-		if err := far.TryStage(4); !errors.Is(err, replica.ErrTooEarly) || time.Since(began) > time.Second {
+		if err := far.TryPrepareAt(4); !errors.Is(err, replica.ErrTooEarly) || time.Since(began) > time.Second {
 			t.Errorf("%v after %v", err, time.Since(began))
 		}
 	})

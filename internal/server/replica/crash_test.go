@@ -54,10 +54,10 @@ func TestCrashAfterEachCommit(t *testing.T) {
 		n.Start()
 		n.Ready()
 		for commits := range int64(4) {
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 			s.left.Store(commits)
 			for i := range commits + 1 {
-				c.Begin("app", create(fmt.Sprintf("K%d_%d", commits, i), "v")).Stage(0, 1, 2, 3).Commit()
+				c.Begin("app", create(fmt.Sprintf("K%d_%d", commits, i), "v")).PrepareAt(0, 1, 2, 3).Commit()
 				time.Sleep(time.Second) // so that each is applied alone
 			}
 			if !errors.Is(n.Rep.Lifecycle.Err(), store.ErrFailed) {
@@ -70,7 +70,7 @@ func TestCrashAfterEachCommit(t *testing.T) {
 			}
 			n.Ready()
 		}
-		end := c.Tick(0)
+		end := c.AppendBarrier(0)
 		n.Applied(0, end)
 		c.Nodes[0].Applied(0, end)
 		if own, other := n.Rep.Partitions.Head(0), c.Nodes[0].Rep.Partitions.Head(0); own != other {

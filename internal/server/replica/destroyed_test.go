@@ -21,7 +21,7 @@ func TestDestroyInSteps(t *testing.T) {
 				ops[i] = op
 				ops[i].Key = fmt.Sprintf("K%d", i)
 			}
-			return c.Begin("app", ops...).All()
+			return c.Begin("app", ops...).PrepareAndCommit()
 		}
 		destroy := core.Op{Kind: metapb.OpKind_DESTROY, All: true}
 		for range 5 {
@@ -35,7 +35,7 @@ func TestDestroyInSteps(t *testing.T) {
 		n.Stop()
 		n.Start()
 		n.Ready()
-		c.AllHold(core.Path("app", "K").NS, 256)
+		c.WaitShards(core.Path("app", "K").NS, 256)
 		n.Applied(0, batch(destroy))
 		quiet(t, n, 0, 0)
 	})

@@ -22,7 +22,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 	long.Only(t)
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		n.Applied(0, c.Begin("app", create("K", "v")).All())
+		n.Applied(0, c.Begin("app", create("K", "v")).PrepareAndCommit())
 		before := n.Rep.Identity.ID()
 		filled := []dsv.NodeID{"n4", "n5"}
 		config := func() replica.Config {
@@ -62,7 +62,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		next := c.Config()
 		next.MemberKeys = slices.Clone(next.MemberKeys)
 		next.MemberKeys[0] = public
-		c.Enforce(next, 0, commitlog.Control)
+		c.ActivateConfig(next, 0, commitlog.Control)
 		c.Eventually(time.Minute, func() error {
 			if n.Rep.Lifecycle.Err() == nil {
 				return errors.New("it goes on with its old key")

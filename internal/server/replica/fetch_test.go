@@ -11,8 +11,8 @@ import (
 func TestFetchNamesOnlyWhatTheAskerNeeds(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		changed := c.Begin("app", create("K", "v")).All()
-		last := c.Begin("app", create("OTHER", "v")).All()
+		changed := c.Begin("app", create("K", "v")).PrepareAndCommit()
+		last := c.Begin("app", create("OTHER", "v")).PrepareAndCommit()
 		n.Applied(0, last)
 		for next := range last + 3 {
 			a, err := n.Rep.Shards.Fetch(t.Context(), replica.FetchRequest{Path: core.Path("app", "K"), Next: next})

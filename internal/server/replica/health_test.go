@@ -62,7 +62,7 @@ func symptoms(n *core.Node) string {
 }
 
 // tellAll has a node hear the same from all four other nodes.
-func tellAll(n *core.Node, said *wire.Info) { n.Tell(said, said, said, said) }
+func tellAll(n *core.Node, said *wire.Info) { n.ObserveInfo(said, said, said, said) }
 
 // reopen starts a node again with a changed configuration.
 func reopen(c *core.Cluster, n *core.Node, change func(*replica.Config)) {
@@ -123,7 +123,7 @@ func TestHealthTruthTable(t *testing.T) {
 			name: "the disk is full",
 			enter: func(c *core.Cluster, n *core.Node) {
 				n.FillableDisk().Full.Store(true)
-				c.Tick(0)
+				c.AppendBarrier(0)
 			},
 			want: "write0=disk_full write1=disk_full apply=disk_full room=disk_full stalled",
 		},
@@ -167,7 +167,7 @@ func TestHealthTruthTable(t *testing.T) {
 			name: "the log has lost a record that the node applied",
 			disk: true,
 			enter: func(c *core.Cluster, n *core.Node) {
-				c.CutShort(func() { n.Applied(0, c.Tick(0)) })
+				c.RollBackLog(func() { n.Applied(0, c.AppendBarrier(0)) })
 			},
 			want: "read0=log_diverged write0=log_diverged log-damaged not-whole stopped0 records-lost0",
 		},
@@ -229,7 +229,7 @@ func TestHealthTruthTable(t *testing.T) {
 		},
 		{
 			name:  "another store has replaced this one",
-			enter: func(c *core.Cluster, n *core.Node) { c.Replace(n) },
+			enter: func(c *core.Cluster, n *core.Node) { c.ReplaceStore(n) },
 			want: "read0=not_ready read1=not_ready write0=not_ready write1=not_ready not-serving " +
 				"not-started not-whole",
 		},
@@ -283,7 +283,7 @@ func TestHealthTruthTable(t *testing.T) {
 // Every request passes the gates.
 func TestOpenGatesAllocateNothing(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		gates := c.Nodes[0].Rep.Health
 		synctest.Wait()
 		allocations := testing.AllocsPerRun(100, func() {

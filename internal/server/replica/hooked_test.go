@@ -89,16 +89,16 @@ func TestAnswerIsNotTorn(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[1]
 		st := hook(n)
-		n.Applied(0, c.Begin("app", create("K", "v")).All())
+		n.Applied(0, c.Begin("app", create("K", "v")).PrepareAndCommit())
 		h := c.Begin("app", update("K", "w"))
-		h.Stage(0, 1, 2, 3, 4)
+		h.PrepareAt(0, 1, 2, 3, 4)
 		c.CutLog(1)
 		off := h.Commit() // from here on every answer has to name it
 		once(&st.view, func() {
 			c.HealLog(1)
 			n.Applied(0, off)
 		})
-		a, err := h.Answer(1, 0)
+		a, err := h.Fetch(1, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,19 +122,19 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 			return ctx
 		}
 		h := c.Begin("app", create("K", "v"))
-		_, _ = n.Rep.Shards.Prepare(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards.Prepare(leave(), h.PrepareRequest(0))
 		if s := n.Rep.Inspector.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
 		_ = n.Rep.Shards.Abort(leave(), core.Gateway, h.Tx)
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		quiet(t, n, 0, 0)
 
 		h = c.Begin("app", create("K", "v"))
-		h.Stage(1, 2, 3, 4)
+		h.PrepareAt(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
-		_, _ = n.Rep.Shards.Prepare(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards.Prepare(leave(), h.PrepareRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
 		_ = n.Rep.Shards.NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
@@ -197,7 +197,7 @@ func TestFailedScrubIsRetried(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		n.Applied(0, h.All())
+		n.Applied(0, h.PrepareAndCommit())
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {
 			_, err := tx.Delete(shardKey(h.Set(0)))

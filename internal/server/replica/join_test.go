@@ -24,9 +24,9 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		live := c.Begin("app", create("LIVE", "v"))
-		live.All()
+		live.PrepareAndCommit()
 		h := c.Begin("app", create("K", "v"))
-		h.Stage(0, 1, 2, 3)
+		h.PrepareAt(0, 1, 2, 3)
 		old := n.Rep.Identity.ID()
 		n.Crash()
 		n.Start()
@@ -34,7 +34,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		if n.Rep.Identity.ID() == old {
 			t.Fatal("an unclean store kept its id")
 		}
-		if a, err := live.Answer(0, 0); err != nil || a.State != state.ShardGood || a.Store == old {
+		if a, err := live.Fetch(0, 0); err != nil || a.State != state.ShardGood || a.Store == old {
 			t.Errorf("a live shard after it: %+v, %v", a, err)
 		}
 		for _, m := range c.Nodes {
@@ -51,7 +51,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		if s := h.Status(0); s.State != meta.TxNone {
 			t.Errorf("decided on a dead acknowledgement: %+v", s)
 		}
-		h.Stage(0) // acknowledged anew, it counts
+		h.PrepareAt(0) // acknowledged anew, it counts
 		n.Applied(0, h.Commit())
 		quiet(t, n, 2, 0)
 		if s := h.Status(0); s.State != meta.TxCommitted {
@@ -151,7 +151,7 @@ func change(c *core.Cluster, n *core.Node, f func(store.Txn) error) {
 func TestRowsDoNotMove(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"))
-		off := h.All()
+		off := h.PrepareAndCommit()
 		for _, n := range c.Nodes {
 			n.Applied(0, off)
 		}
@@ -165,11 +165,11 @@ func TestRowsDoNotMove(t *testing.T) {
 			t.Error("a shard lies open in its row")
 		}
 		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), compromised) })
-		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardDamaged {
+		if a, err := h.Fetch(0, 0); err != nil || a.State != state.ShardDamaged {
 			t.Errorf("a row of another node: %+v, %v", a, err)
 		}
 		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte{}) })
-		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardDamaged {
+		if a, err := h.Fetch(0, 0); err != nil || a.State != state.ShardDamaged {
 			t.Errorf("an empty row: %+v, %v", a, err)
 		}
 	})
@@ -181,16 +181,16 @@ func TestEmptyStoreReplays(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		for i := range 10 {
-			c.Begin("app", create("K"+string(rune('A'+i)), "v")).All()
+			c.Begin("app", create("K"+string(rune('A'+i)), "v")).PrepareAndCommit()
 		}
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "KA", All: true})
-		n.Applied(0, d.All())
+		n.Applied(0, d.PrepareAndCommit())
 		quiet(t, n, 9, 0)
 		n.Wipe()
 		n.Start()
 		asked := 0
 		for n.Rep.Health.Has(health.DelaysStart) {
-			if _, err := d.Answer(0, 0); err == nil {
+			if _, err := d.Fetch(0, 0); err == nil {
 				if n.Rep.Health.Has(health.DelaysStart) {
 					t.Fatal("it answered before its own JOIN")
 				}
@@ -216,8 +216,8 @@ func TestReplacedStoreStops(t *testing.T) {
 		n := c.Nodes[0]
 		id := n.Rep.Identity.ID()
 		h := c.Begin("app", create("K", "v"))
-		n.Applied(h.Tx.Partition, h.All())
-		other, _ := c.Replace(n)
+		n.Applied(h.Tx.Partition, h.PrepareAndCommit())
+		other, _ := c.ReplaceStore(n)
 		select {
 		case <-n.Rep.Lifecycle.Failed():
 		case <-time.After(10 * time.Second):
@@ -226,19 +226,19 @@ func TestReplacedStoreStops(t *testing.T) {
 		if err := n.Rep.Lifecycle.Err(); err == nil || !strings.Contains(err.Error(), "replaced") {
 			t.Errorf("%v", err)
 		}
-		if _, err := h.Answer(0, 0); dsv.KindOf(err) != dsv.KindUnavailable {
+		if _, err := h.Fetch(0, 0); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("fetch: %v", err)
 		}
-		if err := c.Begin("app", create("L", "v")).TryStage(0); dsv.KindOf(err) != dsv.KindUnavailable {
+		if err := c.Begin("app", create("L", "v")).TryPrepareAt(0); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("stage: %v", err)
 		}
 		if _, err := n.Rep.Appender.Barrier(context.Background(), 0); dsv.KindOf(err) != dsv.KindUnavailable {
 			t.Errorf("barrier: %v", err)
 		}
-		end := c.Tick(0)
+		end := c.AppendBarrier(0)
 		n.Rep.JoinAgain(0)
 		time.Sleep(time.Second)
-		if c.Tick(0) != end+1 {
+		if c.AppendBarrier(0) != end+1 {
 			t.Error("a replaced store joins once more before it stops")
 		}
 		n.Stop()
@@ -301,7 +301,7 @@ func TestLagAfterAStart(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		n.Stop()
-		at := c.Tick(0)
+		at := c.AppendBarrier(0)
 		c.DelayLog(0, 10*time.Millisecond) // else the node may have read the record before Start returns
 		n.Start()
 		if n.Rep.Partitions.Applied(0) >= at || n.Rep.Freshness.Lag(0) == 0 {
@@ -335,7 +335,7 @@ func TestANewKeyThatTheControlTopicLacks(t *testing.T) {
 		n, next := c.Nodes[0], c.Config()
 		public, key, _ := ed25519.GenerateKey(nil)
 		next.MemberKeys = append([][]byte{public}, next.MemberKeys[1:]...)
-		c.Enforce(next, 0)
+		c.ActivateConfig(next, 0)
 		time.Sleep(time.Second)
 		n.Stop()
 		rc := n.Config()

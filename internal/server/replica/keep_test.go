@@ -28,7 +28,7 @@ func withTrimming(t *testing.T, f func(t *testing.T, c *trimming)) {
 }
 
 // do commits operations, and returns their transaction and offset. Without prepareAt, all nodes prepare it.
-func (c *trimming) do(ops []core.Op, prepareAt ...int) (*core.Hand, int64) {
+func (c *trimming) do(ops []core.Op, prepareAt ...int) (*core.ManualTxn, int64) {
 	for i := range ops {
 		if ops[i].Kind == metapb.OpKind_PUT {
 			ops[i].Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(c.limit), MayDestroy: true}}
@@ -37,9 +37,9 @@ func (c *trimming) do(ops []core.Op, prepareAt ...int) (*core.Hand, int64) {
 	h := c.Begin("app", ops...)
 	var offset int64
 	if prepareAt == nil {
-		offset = h.All()
+		offset = h.PrepareAndCommit()
 	} else {
-		offset = h.Stage(prepareAt...).Commit()
+		offset = h.PrepareAt(prepareAt...).Commit()
 	}
 	c.n.Applied(0, offset)
 	if state := h.Status(0).State.String(); state != dsv.Committed {
@@ -48,7 +48,7 @@ func (c *trimming) do(ops []core.Op, prepareAt ...int) (*core.Hand, int64) {
 	return h, offset
 }
 
-func (c *trimming) put(prepareAt ...int) (*core.Hand, int64) {
+func (c *trimming) put(prepareAt ...int) (*core.ManualTxn, int64) {
 	return c.do([]core.Op{{Kind: metapb.OpKind_PUT, Key: "K", Value: "v"}}, prepareAt...)
 }
 
@@ -99,11 +99,11 @@ func TestTrimmedShardIsKeptOnlyForBackups(t *testing.T) {
 	withTrimming(t, func(t *testing.T, c *trimming) {
 		old, before := c.put()
 		current, _ := c.put()
-		staged := c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "K", Value: "next"}).Stage(0)
+		staged := c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "K", Value: "next"}).PrepareAt(0)
 		if !c.served("K", staged.Set(0)) {
 			t.Error("a reader that is ahead of the node gets no staged shard")
 		}
-		c.Must(staged.Revoke(0))
+		c.Must(staged.Abort(0))
 		check := func(when string) {
 			c.want(when, 2, 1)
 			if c.served("K", old.Set(0)) || !c.served("K", current.Set(0)) || !c.covers(before)[0] {
@@ -243,7 +243,7 @@ func TestUnseenTrimsLeaveAGap(t *testing.T) {
 func TestLoweredLimitIsKeptAndClearedInSteps(t *testing.T) {
 	withTrimming(t, func(t *testing.T, c *trimming) {
 		const keys, versions = 128, 5
-		batch := func(op core.Op) (*core.Hand, int64) {
+		batch := func(op core.Op) (*core.ManualTxn, int64) {
 			ops := slices.Repeat([]core.Op{op}, keys)
 			for i := range ops {
 				ops[i].Key = fmt.Sprint("K", i)
@@ -252,7 +252,7 @@ func TestLoweredLimitIsKeptAndClearedInSteps(t *testing.T) {
 		}
 		put := core.Op{Kind: metapb.OpKind_PUT, Value: "v"}
 		c.limit = 0
-		var old *core.Hand
+		var old *core.ManualTxn
 		var before int64
 		for range versions {
 			old, before = batch(put)

@@ -13,10 +13,10 @@ import (
 func TestLatePrepareStoresMissingShard(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
-		all := func(h *core.Hand, but int) int64 {
+		all := func(h *core.ManualTxn, but int) int64 {
 			for i := range c.Nodes {
 				if i != but {
-					h.Stage(i)
+					h.PrepareAt(i)
 				}
 			}
 			off := h.Commit()
@@ -30,7 +30,7 @@ func TestLatePrepareStoresMissingShard(t *testing.T) {
 		all(h2, 4)
 		quiet(t, n, 0, 3)
 
-		bad := h1.StageRequest(4) // the right share set and rank, another content
+		bad := h1.PrepareRequest(4) // the right share set and rank, another content
 		bad.Shards[0] = append([]byte(nil), bad.Shards[0]...)
 		bad.Shards[0][len(bad.Shards[0])-1] ^= 1
 		if _, err := n.Rep.Shards.Prepare(context.Background(), bad); err == nil {
@@ -38,19 +38,19 @@ func TestLatePrepareStoresMissingShard(t *testing.T) {
 		}
 		quiet(t, n, 0, 3)
 
-		h1.Stage(4, 4) // both, twice; the older version of K too
+		h1.PrepareAt(4, 4) // both, twice; the older version of K too
 		quiet(t, n, 2, 1)
-		if a, err := h1.Answer(4, 0); err != nil || a.State != state.ShardGood {
+		if a, err := h1.Fetch(4, 0); err != nil || a.State != state.ShardGood {
 			t.Errorf("%+v, %v", a, err)
 		}
 
-		h2.Stage(4)
+		h2.PrepareAt(4)
 		quiet(t, n, 3, 0)
 
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{2}})
 		all(d, -1)
 		quiet(t, n, 2, 0)
-		h2.Stage(4)
+		h2.PrepareAt(4)
 		quiet(t, n, 2, 0)
 	})
 }
@@ -60,13 +60,13 @@ func TestLatePrepareRepairsDamage(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		n.Applied(0, h.All())
+		n.Applied(0, h.PrepareAndCommit())
 		spoil(c, n, h.Set(0))
 		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
 		quiet(t, n, 1, 1)
-		h.Stage(0)
+		h.PrepareAt(0)
 		quiet(t, n, 1, 0)
-		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardGood {
+		if a, err := h.Fetch(0, 0); err != nil || a.State != state.ShardGood {
 			t.Errorf("%+v, %v", a, err)
 		}
 	})

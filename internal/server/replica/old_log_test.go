@@ -17,10 +17,10 @@ import (
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep, later := c.Nodes[0].Rep, &wire.Info{Partitions: []*wire.PartitionStatus{{Offset: dsv.LogPlaces + 7}}}
-		if c.Nodes[0].Tell(later, later); rep.Health.CanAuthenticate() != nil {
+		if c.Nodes[0].ObserveInfo(later, later); rep.Health.CanAuthenticate() != nil {
 			t.Errorf("on the word of two: %v", rep.Health.CanAuthenticate())
 		}
-		c.Nodes[0].Tell(later, later, later)
+		c.Nodes[0].ObserveInfo(later, later, later)
 		rep.Sync.Observe(nil) // it is cut off again
 		if dsv.CodeOf(rep.Health.CanAuthenticate()) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", rep.Health.CanAuthenticate())
@@ -35,12 +35,12 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 func TestANodeOnAClosedLogServesUntilItsTurnHasPassed(t *testing.T) {
 	bubble(t, core.Options{Partitions: 1}, func(t *testing.T, c *core.Cluster) {
 		n, later := c.Nodes[0], &wire.Info{Partitions: []*wire.PartitionStatus{{Offset: dsv.LogPlaces + 7}}}
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		appendConfig(c, func(next *meta.Config) { next.Closed = true }, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		n.Tell(later, later)
+		n.ObserveInfo(later, later)
 		time.Sleep(time.Minute)
-		n.Tell(later, later, later)
+		n.ObserveInfo(later, later, later)
 		c.Must(n.Rep.Health.CanAuthenticate())
 		time.Sleep(10 * time.Second)
 		if err := n.Rep.Health.CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeLogDiverged {
@@ -56,11 +56,11 @@ func TestAFullNodeOnAClosedLogBelievesOneOther(t *testing.T) {
 		disk := n.FillableDisk()
 		appendConfig(c, func(next *meta.Config) { next.Closed = true }, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		n.Tell(revoked, revoked)
+		n.ObserveInfo(revoked, revoked)
 		time.Sleep(time.Minute)
 		c.Must(n.Rep.Health.CanAuthenticate())
 		disk.Full.Store(true)
-		n.Tell(revoked)
+		n.ObserveInfo(revoked)
 		if err := n.Rep.Health.CanAuthenticate(); dsv.CodeOf(err) != dsv.CodeDiskFull {
 			t.Errorf("it goes on: %v", err)
 		}

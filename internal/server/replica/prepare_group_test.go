@@ -11,8 +11,8 @@ import (
 )
 
 // prepareGroup reports which of the transactions the first node acknowledges in one group.
-func prepareGroup(t *testing.T, c *core.Cluster, hands ...*core.Hand) []bool {
-	requests := lists.Map(hands, func(h *core.Hand) replica.PrepareRequest { return h.StageRequest(0) })
+func prepareGroup(t *testing.T, c *core.Cluster, hands ...*core.ManualTxn) []bool {
+	requests := lists.Map(hands, func(h *core.ManualTxn) replica.PrepareRequest { return h.PrepareRequest(0) })
 	acks, err := c.Nodes[0].Rep.Shards.PrepareGroup(t.Context(), requests)
 	c.Must(err)
 	return lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })
@@ -20,7 +20,7 @@ func prepareGroup(t *testing.T, c *core.Cluster, hands ...*core.Hand) []bool {
 
 func TestForgedLimitsDoNotPassBehindOtherWrites(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		forged := func(op core.Op) *core.Hand {
+		forged := func(op core.Op) *core.ManualTxn {
 			h := c.Begin("app", op)
 			h.Limits = &metapb.Limits{MaxVersions: 1}
 			return h
@@ -40,9 +40,9 @@ func TestForgedLimitsDoNotPassBehindOtherWrites(t *testing.T) {
 
 func TestGroupDoesNotReplaceAnEarlierPrepare(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		staged := c.Begin("app", create("A", "v")).Stage(0)
+		staged := c.Begin("app", create("A", "v")).PrepareAt(0)
 		staged.Caller = "another"
-		aborted := c.Begin("app", create("B", "v")).Stage(0)
+		aborted := c.Begin("app", create("B", "v")).PrepareAt(0)
 		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Gateway, aborted.Tx))
 		got := prepareGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
 		if want := []bool{false, false, true}; !slices.Equal(got, want) {

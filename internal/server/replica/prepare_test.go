@@ -49,7 +49,7 @@ func quiet(t *testing.T, n *core.Node, shards, missingShards int64) {
 func TestPrepareIsRefused(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6}, func(t *testing.T, c *core.Cluster) {
 		time.Sleep(time.Minute) // so that a T0 can lie long ago
-		c.Nodes[0].Applied(0, c.Tick(0))
+		c.Nodes[0].Applied(0, c.AppendBarrier(0))
 		e := c.Nodes[0].Rep.Partitions.EstimateE(0)
 		outsider, holder := -1, -1
 		for i, n := range c.Nodes {
@@ -60,7 +60,7 @@ func TestPrepareIsRefused(t *testing.T) {
 			}
 		}
 		n := c.Nodes[holder]
-		n.Applied(0, c.Tick(0))
+		n.Applied(0, c.AppendBarrier(0))
 		want := func(name string, err, target error) {
 			t.Helper()
 			if !errors.Is(err, target) {
@@ -68,21 +68,21 @@ func TestPrepareIsRefused(t *testing.T) {
 			}
 		}
 		invalid := dsv.E(dsv.KindInvalid, "", "")
-		want("no holder", c.Begin("app", create("K", "v")).TryStage(outsider), replica.ErrNotHolder)
-		want("too early", c.BeginAt("app", e+11*seconds, create("K", "v")).TryStage(holder), replica.ErrTooEarly)
-		want("too late", c.BeginAt("app", e-11*seconds, create("K", "v")).TryStage(holder), replica.ErrTooLate)
+		want("no holder", c.Begin("app", create("K", "v")).TryPrepareAt(outsider), replica.ErrNotHolder)
+		want("too early", c.BeginAt("app", e+11*seconds, create("K", "v")).TryPrepareAt(holder), replica.ErrTooEarly)
+		want("too late", c.BeginAt("app", e-11*seconds, create("K", "v")).TryPrepareAt(holder), replica.ErrTooLate)
 
 		h := c.Begin("app", create("K", "v"))
 		h.Tx.Partition = 7
 		_, err := n.Rep.Shards.ReadPrepare(h.Prepare().Bytes)
 		want("another partition than its namespace's", err, invalid)
 		h = c.Begin("app", create("K", "v"))
-		q := h.StageRequest(holder)
+		q := h.PrepareRequest(holder)
 		q.From = "n2"
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("from another node than its coordinator", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
-		q = h.StageRequest(holder)
+		q = h.PrepareRequest(holder)
 		q.From, q.Msg.Gateway = "n2", "n2"
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
@@ -95,7 +95,7 @@ func TestPrepareIsRefused(t *testing.T) {
 			"no shard":                       []byte("no shard"),
 			"a shard with another content":   append(h.Shard(0, n.Rank(h.NS))[:60:60], h.Shard(0, n.Rank(h.NS))[59:]...)[:len(h.Shard(0, 0))],
 		} {
-			q = h.StageRequest(holder)
+			q = h.PrepareRequest(holder)
 			q.Shards = [][]byte{s}
 			_, err = n.Rep.Shards.Prepare(context.Background(), q)
 			want(name, err, invalid)
@@ -104,7 +104,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("nothing", err, invalid)
 
-		q = c.Begin("app", create("K", "v")).StageRequest(holder)
+		q = c.Begin("app", create("K", "v")).PrepareRequest(holder)
 		q.Msg.Ops[0].PaddedSize = 1 << 31
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("another size than that of the shard", err, invalid)
@@ -119,7 +119,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		if s := lost.Status(holder); s.State != meta.TxRejected {
 			t.Fatalf("%v, want rejected", s.State)
 		}
-		want("rejected", lost.TryStage(holder), replica.ErrTooLate)
+		want("rejected", lost.TryPrepareAt(holder), replica.ErrTooLate)
 		quiet(t, n, 0, 0)
 	})
 }
@@ -141,14 +141,14 @@ func TestPrepareNeedsJoin(t *testing.T) {
 		}
 		c.DelayLog(0, 400*time.Millisecond)
 		tx := c.BeginAt("app", h.Rep.Partitions.EstimateE(0), create("K", "v"))
-		if err := tx.TryStage(0); !errors.Is(err, replica.ErrNotJoined) {
+		if err := tx.TryPrepareAt(0); !errors.Is(err, replica.ErrNotJoined) {
 			t.Errorf("stage: %v, want %v", err, replica.ErrNotJoined)
 		}
-		if _, err := tx.Answer(0, 0); !errors.Is(err, replica.ErrNotJoined) {
+		if _, err := tx.Fetch(0, 0); !errors.Is(err, replica.ErrNotJoined) {
 			t.Errorf("fetch: %v, want %v", err, replica.ErrNotJoined)
 		}
 		n.Ready()
-		if _, err := tx.Answer(0, 0); err != nil {
+		if _, err := tx.Fetch(0, 0); err != nil {
 			t.Errorf("fetch after the join: %v", err)
 		}
 	})
@@ -157,23 +157,23 @@ func TestPrepareNeedsJoin(t *testing.T) {
 func TestPrepareTwice(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("A", "v"), create("B", "w"), core.Op{Kind: metapb.OpKind_PUT, Key: "C", Value: "x"})
-		h.Stage(0, 0, 0)
+		h.PrepareAt(0, 0, 0)
 		st := c.Nodes[0].Rep.Inspector.Stats()
 		if st.Staged != 1 || st.Shards != 3 {
 			t.Fatalf("staged %d, shards %d after three stages of one transaction", st.Staged, st.Shards)
 		}
 		// Another gateway who saw the id cannot get an acknowledgement for what it did not store.
-		q := h.StageRequest(0)
+		q := h.PrepareRequest(0)
 		q.From = "n5"
 		if _, err := c.Nodes[0].Rep.Shards.Prepare(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
-		if err := h.TryStage(0); !errors.Is(err, replica.ErrPrepareMismatch) {
+		if err := h.TryPrepareAt(0); !errors.Is(err, replica.ErrPrepareMismatch) {
 			t.Errorf("other bytes under the same id: %v", err)
 		}
 		h.Caller = "hand"
-		h.Stage(1, 2, 3)
+		h.PrepareAt(1, 2, 3)
 		off := h.Commit()
 		for i := range 4 {
 			c.Nodes[i].Applied(0, off)
@@ -181,14 +181,14 @@ func TestPrepareTwice(t *testing.T) {
 		}
 		c.Nodes[4].Applied(0, off)
 		quiet(t, c.Nodes[4], 0, 3)
-		h.Stage(0) // a late duplicate
+		h.PrepareAt(0) // a late duplicate
 		quiet(t, c.Nodes[0], 3, 0)
 	})
 }
 
 func TestOnlyTheGatewayMayAbort(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		h := c.Begin("app", create("K", "v")).Stage(0)
+		h := c.Begin("app", create("K", "v")).PrepareAt(0)
 		rep := c.Nodes[0].Rep
 		if err := rep.Shards.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
@@ -196,24 +196,24 @@ func TestOnlyTheGatewayMayAbort(t *testing.T) {
 		if st := rep.Inspector.Stats(); st.Staged != 1 || st.Shards != 1 {
 			t.Fatalf("staged %d, shards %d after refused revokes", st.Staged, st.Shards)
 		}
-		if err := h.Revoke(0); err != nil {
+		if err := h.Abort(0); err != nil {
 			t.Fatal(err)
 		}
-		if a, err := h.Answer(0, 0); err != nil || len(a.Staged) != 1 || a.State != state.ShardMissing {
+		if a, err := h.Fetch(0, 0); err != nil || len(a.Staged) != 1 || a.State != state.ShardMissing {
 			t.Errorf("%+v, %v; want no shard, and the transaction still named to readers", a, err)
 		}
-		if err := h.TryStage(0); !errors.Is(err, replica.ErrTooLate) {
+		if err := h.TryPrepareAt(0); !errors.Is(err, replica.ErrTooLate) {
 			t.Errorf("a stage that came after its revoke: %v", err)
 		}
-		if err := h.Revoke(0); err != nil {
+		if err := h.Abort(0); err != nil {
 			t.Errorf("again: %v", err)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		quiet(t, c.Nodes[0], 0, 0)
 		// One that is committed stays.
 		h = c.Begin("app", create("K", "v"))
-		c.Nodes[0].Applied(0, h.All())
-		if err := h.Revoke(0); err != nil {
+		c.Nodes[0].Applied(0, h.PrepareAndCommit())
+		if err := h.Abort(0); err != nil {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
@@ -228,17 +228,17 @@ func TestDecisionMovesRows(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, other := c.Nodes[0], c.Nodes[4]
 		h1 := c.Begin("app", create("K", "one"))
-		h1.Stage(0, 1, 2, 3)
-		if a, err := h1.Answer(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 1 || a.Staged[0] != h1.Tx || a.Decided != -1 {
+		h1.PrepareAt(0, 1, 2, 3)
+		if a, err := h1.Fetch(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 1 || a.Staged[0] != h1.Tx || a.Decided != -1 {
 			t.Errorf("staged: %+v, %v", a, err)
 		}
 		off := h1.Commit()
 		n.Applied(0, off)
 		other.Applied(0, off)
-		if a, err := h1.Answer(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 0 || a.Decided != off {
+		if a, err := h1.Fetch(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 0 || a.Decided != off {
 			t.Errorf("committed: %+v, %v", a, err)
 		}
-		if a, err := h1.Answer(4, 0); err != nil || a.State != state.ShardMissing || a.Decided != off {
+		if a, err := h1.Fetch(4, 0); err != nil || a.State != state.ShardMissing || a.Decided != off {
 			t.Errorf("not staged: %+v, %v", a, err)
 		}
 		quiet(t, n, 1, 0)
@@ -249,13 +249,13 @@ func TestDecisionMovesRows(t *testing.T) {
 		}
 
 		h2 := c.Begin("app", update("K", "two"))
-		h2.Stage(0, 1, 2, 3, 4)
-		c.Settled(time.Minute)
+		h2.PrepareAt(0, 1, 2, 3, 4)
+		c.WaitSettled(time.Minute)
 		quiet(t, n, 1, 0)
 
 		// A destroy removes shards, and the notes of missing ones.
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true})
-		d.Stage(0, 1, 2, 3)
+		d.PrepareAt(0, 1, 2, 3)
 		off = d.Commit()
 		for _, n := range c.Nodes {
 			n.Applied(0, off)
@@ -277,14 +277,14 @@ func TestPrepareRacesDecision(t *testing.T) {
 				op.Kind = metapb.OpKind_UPDATE // of nothing
 			}
 			h := c.Begin("app", op)
-			h.Stage(0, 1, 2, 3)
+			h.PrepareAt(0, 1, 2, 3)
 			var wg sync.WaitGroup
 			var err error
-			q := h.StageRequest(4)
+			q := h.PrepareRequest(4)
 			wg.Go(func() { _, err = n.Rep.Shards.Prepare(context.Background(), q) })
 			n.Applied(0, h.Commit())
 			wg.Wait()
-			a, ferr := h.Answer(4, 0)
+			a, ferr := h.Fetch(4, 0)
 			if ferr != nil || len(a.Staged) != 0 {
 				t.Fatalf("round %d: %+v, %v", i, a, ferr)
 			}
@@ -311,7 +311,7 @@ func TestPrepareWhoseCallerLeaves(t *testing.T) {
 			h := c.Begin("app", create("K", "v"))
 			ctx, cancel := context.WithCancel(context.Background())
 			var wg sync.WaitGroup
-			wg.Go(func() { _, _ = n.Rep.Shards.Prepare(ctx, h.StageRequest(0)) })
+			wg.Go(func() { _, _ = n.Rep.Shards.Prepare(ctx, h.PrepareRequest(0)) })
 			if i%2 == 0 {
 				wg.Go(cancel)
 			}
@@ -343,7 +343,7 @@ func TestStagedTransactionsExpire(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		before := c.Nodes[0].Rep.Partitions.Applied(0)
 		for range 200 {
-			c.Begin("app", create("K", "v")).Stage(0, 1)
+			c.Begin("app", create("K", "v")).PrepareAt(0, 1)
 		}
 		began := time.Now()
 		c.Eventually(time.Minute, func() error {
@@ -370,9 +370,9 @@ func TestALateAbortDestroysNothing(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		c.CutLog(4)
 		h := c.Begin("app", create("K", "v"))
-		at := h.All()
+		at := h.PrepareAndCommit()
 		time.Sleep(10 * time.Minute)
-		c.Must(h.Revoke(4))
+		c.Must(h.Abort(4))
 		c.HealLog(4)
 		c.Nodes[4].Applied(0, at)
 		quiet(t, c.Nodes[4], 1, 0)

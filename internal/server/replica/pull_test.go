@@ -24,7 +24,7 @@ func appendJunk(c *core.Cluster, count, size int) int64 {
 		c.Must(l.Append(0, make([]byte, size), nil))
 	}
 	time.Sleep(3 * time.Second)
-	return c.Tick(0)
+	return c.AppendBarrier(0)
 }
 
 func TestABacklogIsPulledAndThenReleased(t *testing.T) {
@@ -32,13 +32,13 @@ func TestABacklogIsPulledAndThenReleased(t *testing.T) {
 		c := core.New(t, threeNodes)
 		cut := c.Nodes[2]
 		c.CutLog(2)
-		first := c.Tick(0)
+		first := c.AppendBarrier(0)
 		last := appendJunk(c, 5000, 600)
-		c.Hear(2)
+		c.ExchangeInfo(2)
 		if got := cut.Rep.Partitions.Applied(0); got != last {
 			t.Fatalf("it has applied %d of %d records", got, last)
 		}
-		c.Hear(1)
+		c.ExchangeInfo(1)
 		q := &wire.Pull{Ranges: []*wire.PullRange{{From: first, Limit: 9}, {From: last, Limit: 9}}}
 		answer, _, err := cut.Peers.Pull(t.Context(), "n1", q)
 		c.Must(err)
@@ -53,9 +53,9 @@ func TestAFloodEvictsOnlyItsOwnPartition(t *testing.T) {
 		c := core.New(t, threeNodes)
 		cut := c.Nodes[2]
 		c.CutLog(2)
-		quiet, control := c.Tick(1), c.Tick(commitlog.Control)
+		quiet, control := c.AppendBarrier(1), c.AppendBarrier(commitlog.Control)
 		last := appendJunk(c, 33*4, 256<<10)
-		c.Hear(8)
+		c.ExchangeInfo(8)
 		if cut.Rep.Partitions.Applied(1) != quiet || cut.Rep.Partitions.Applied(commitlog.Control) != control {
 			t.Error("it lacks the records of the other partitions")
 		}
@@ -96,8 +96,8 @@ func TestAHigherLevelIsPulled(t *testing.T) {
 		cut := c.Nodes[2]
 		c.CutLog(2)
 		appendConfig(c, func(next *meta.Config) { next.Level = meta.Level }, commitlog.Control, 0, 1)
-		last := c.Tick(0)
-		c.Hear(5)
+		last := c.AppendBarrier(0)
+		c.ExchangeInfo(5)
 		if level := cut.Rep.Partitions.ConfigOf(0).Level; level != meta.Level || cut.Rep.Partitions.Applied(0) != last {
 			t.Errorf("it has level %d, and %d of %d records", level, cut.Rep.Partitions.Applied(0), last)
 		}

@@ -17,11 +17,11 @@ import (
 func TestStagedBytesAreBounded(t *testing.T) {
 	bubble(t, core.Options{StagedBytes: 6000}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		var hs []*core.Hand
+		var hs []*core.ManualTxn
 		var err error
 		for range 100 {
 			h := c.Begin("app", create("K", strings.Repeat("v", 600)))
-			if err = h.TryStage(0); err != nil {
+			if err = h.TryPrepareAt(0); err != nil {
 				break
 			}
 			hs = append(hs, h)
@@ -32,8 +32,8 @@ func TestStagedBytesAreBounded(t *testing.T) {
 		if b := n.Rep.Inspector.Stats().StagedBytes; b <= 0 || b > 6000 {
 			t.Errorf("%d staged bytes", b)
 		}
-		c.Must(errors.Join(hs[0].Revoke(0), hs[1].Revoke(0)))
-		if err := c.Begin("app", create("K", strings.Repeat("v", 600))).TryStage(0); err != nil {
+		c.Must(errors.Join(hs[0].Abort(0), hs[1].Abort(0)))
+		if err := c.Begin("app", create("K", strings.Repeat("v", 600))).TryPrepareAt(0); err != nil {
 			t.Errorf("after a revoke: %v", err)
 		}
 		c.Eventually(time.Minute, func() error { // the rest never gets a COMMIT
@@ -51,9 +51,9 @@ func TestStagedBytesOfOneGateway(t *testing.T) {
 	bubble(t, core.Options{StagedBytes: 30_000}, func(t *testing.T, c *core.Cluster) {
 		value := strings.Repeat("v", 600)
 		for i := range 100 {
-			_ = c.Begin("app", create(fmt.Sprint("K", i), value)).TryStage(0)
+			_ = c.Begin("app", create(fmt.Sprint("K", i), value)).TryPrepareAt(0)
 		}
-		if err := c.BeginAs("n2", "app", create("OTHER", value)).TryStage(0); err != nil {
+		if err := c.BeginAs("n2", "app", create("OTHER", value)).TryPrepareAt(0); err != nil {
 			t.Errorf("another node: %v", err)
 		}
 	})
@@ -66,14 +66,14 @@ func TestStagedMarkersAreBounded(t *testing.T) {
 			var err error
 			for i := 0; err == nil && i < 100; i++ {
 				h := c.Begin("app", core.Op{Kind: metapb.OpKind_DELETE, Key: fmt.Sprint("K", i)})
-				if err = h.TryStage(0); err == nil && abort {
-					c.Must(h.Revoke(0))
+				if err = h.TryPrepareAt(0); err == nil && abort {
+					c.Must(h.Abort(0))
 				}
 			}
 			if !errors.Is(err, replica.ErrStagedFull) {
 				t.Errorf("taken back %v: after 100 markers: %v", abort, err)
 			}
-			c.Settled(time.Minute)
+			c.WaitSettled(time.Minute)
 		}
 	})
 }

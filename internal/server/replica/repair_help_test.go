@@ -21,9 +21,9 @@ import (
 func TestHelp(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"), create("GONE", "v"), create("LOST", "v"))
-		at := h.All()
+		at := h.PrepareAndCommit()
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "GONE", Versions: []uint64{1}})
-		at = max(at, d.All())
+		at = max(at, d.PrepareAndCommit())
 		holders := c.Config().HoldersOf(core.Path("app", "K").NS)
 		helper := map[dsv.NodeID]*core.Node{}
 		for _, n := range c.Nodes {
@@ -80,7 +80,7 @@ func TestHelp(t *testing.T) {
 func TestHelpByShareSet(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h, n := c.Begin("app", create("K", "v"), create("GONE", "v")), c.Nodes[0]
-		n.Applied(0, h.All())
+		n.Applied(0, h.PrepareAndCommit())
 		q := replica.RepairRequest{Rank: c.Nodes[4].Rank(h.NS), Stores: map[int]dsv.StoreID{}}
 		for _, m := range c.Nodes[:3] {
 			q.Stores[m.Rank(h.NS)] = m.Rep.Identity.ID()
@@ -92,7 +92,7 @@ func TestHelpByShareSet(t *testing.T) {
 			return len(parts[0].GetPart()) > 0
 		}
 		staged := c.Begin("app", create("STAGED", "v"))
-		staged.Stage(0)
+		staged.PrepareAt(0)
 		if own, foreign, open := gives("GONE", h.Set(1)), gives("K", h.Set(1)), gives("STAGED", staged.Set(0)); !own || foreign || open {
 			t.Errorf("committed: %v, under another path: %v, staged: %v", own, foreign, open)
 		}
@@ -108,7 +108,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		st := hook(n)
-		at := c.Begin("app", create("K", "v")).All()
+		at := c.Begin("app", create("K", "v")).PrepareAndCommit()
 		n.Applied(0, at)
 		holders, own := c.Config().HoldersOf(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
@@ -143,13 +143,13 @@ func TestHelpForEachInTurn(t *testing.T) {
 func TestHelpWithCopiedMaskKey(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v"))
-		h.All()
+		h.PrepareAndCommit()
 		holders, nodes := c.Config().HoldersOf(h.NS), map[dsv.NodeID]*core.Node{}
 		for _, n := range c.Nodes {
 			nodes[n.ID] = n
 		}
 		copied := nodes[holders[2]].Keys().Mask
-		liar, at := c.Replace(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
+		liar, at := c.ReplaceStore(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
 		parts, err := n.Rep.Shards.HelpRepair(context.Background(), holders[0], replica.RepairRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},

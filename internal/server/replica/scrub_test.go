@@ -21,11 +21,11 @@ import (
 func TestScrub(t *testing.T) {
 	bubble(t, core.Options{Partitions: 3}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		hs := map[string]*core.Hand{}
+		hs := map[string]*core.ManualTxn{}
 		for _, ns := range []string{"a", "b", "c", "d"} {
 			for _, key := range []string{"GONE", "FLIPPED", "SWAPPED", "OTHER", "GOOD"} {
 				h := c.Begin(ns, create(key, ns+key))
-				n.Applied(h.Tx.Partition, h.All())
+				n.Applied(h.Tx.Partition, h.PrepareAndCommit())
 				hs[ns+key] = h
 			}
 		}
@@ -70,7 +70,7 @@ func TestScrub(t *testing.T) {
 					t.Errorf("%s:%s: reason %d, want %d", ns, key, reasons[ns+key], why)
 				}
 			}
-			if a, err := hs[ns+"SWAPPED"].Answer(0, 0); err != nil || a.State != state.ShardDamaged || a.Shard != nil {
+			if a, err := hs[ns+"SWAPPED"].Fetch(0, 0); err != nil || a.State != state.ShardDamaged || a.Shard != nil {
 				t.Errorf("a row moved between share sets: %+v, %v", a, err)
 			}
 		}
@@ -85,8 +85,8 @@ func TestScrubRemovesDestroyed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"), create("L", "v"))
-		h.All()
-		n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{1}}).All())
+		h.PrepareAndCommit()
+		n.Applied(0, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{1}}).PrepareAndCommit())
 		n.Crash()
 		spoil(c, n, h.Set(0))
 		n.Start()
@@ -108,7 +108,7 @@ func TestScrubKeepsOrphansForAWhile(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		live := c.Begin("app", create("K", "v"))
-		n.Applied(0, live.All())
+		n.Applied(0, live.PrepareAndCommit())
 		stray := c.BeginAt("app", -time.Minute.Microseconds(), create("K", "v")).Set(0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(stray), []byte("x")) })
 		mark := func(s dsv.ShareSet) []byte { return s.AppendBinary([]byte("ra")) }
@@ -141,13 +141,13 @@ func TestScrubBesideUpdates(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		const keys = 26
-		var hs []*core.Hand
+		var hs []*core.ManualTxn
 		for i := range keys {
 			h := c.Begin("app", create("K"+string(rune('A'+i)), "v"))
-			h.All()
+			h.PrepareAndCommit()
 			hs = append(hs, h)
 		}
-		n.Applied(0, c.Tick(0))
+		n.Applied(0, c.AppendBarrier(0))
 		change(c, n, func(tx store.Txn) error {
 			for _, h := range hs {
 				if _, err := tx.Delete(shardKey(h.Set(0))); err != nil {
@@ -159,7 +159,7 @@ func TestScrubBesideUpdates(t *testing.T) {
 		done := make(chan error, keys)
 		for i := range hs {
 			u := c.Begin("app", update("K"+string(rune('A'+i)), "w"))
-			u.Stage(0, 1, 2, 3, 4)
+			u.PrepareAt(0, 1, 2, 3, 4)
 			go func() {
 				path := core.Path("app", "K"+string(rune('A'+i)))
 				done <- n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: path, Version: 1})
@@ -183,8 +183,8 @@ func TestFetchFindsMissingShards(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		a, b, good := c.Begin("app", create("A", "v")), c.Begin("app", create("B", "v")), c.Begin("app", create("GOOD", "v"))
-		for _, h := range []*core.Hand{a, b, good} {
-			n.Applied(0, h.All())
+		for _, h := range []*core.ManualTxn{a, b, good} {
+			n.Applied(0, h.PrepareAndCommit())
 		}
 		change(c, n, func(tx store.Txn) error {
 			_, err := tx.Delete(shardKey(a.Set(0)))
@@ -196,8 +196,8 @@ func TestFetchFindsMissingShards(t *testing.T) {
 			t.Errorf("%d holes of a good shard", got)
 		}
 		for range 3 {
-			for _, h := range []*core.Hand{a, b, good} {
-				if _, err := h.Answer(0, 0); err != nil {
+			for _, h := range []*core.ManualTxn{a, b, good} {
+				if _, err := h.Fetch(0, 0); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -234,8 +234,8 @@ func TestFetchingAMissingShardAgain(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		known, other := c.Begin("app", create("A", "v")), c.Begin("app", create("B", "v"))
-		known.All()
-		n.Applied(0, other.All())
+		known.PrepareAndCommit()
+		n.Applied(0, other.PrepareAndCommit())
 		change(c, n, func(tx store.Txn) error {
 			_, err1 := tx.Delete(shardKey(known.Set(0)))
 			_, err2 := tx.Delete(shardKey(other.Set(0)))
@@ -245,10 +245,10 @@ func TestFetchingAMissingShardAgain(t *testing.T) {
 		busy, err := n.Store.Begin(context.Background(), store.ReadWriteReserve)
 		c.Must(err)
 		for range 300 {
-			_, err := known.Answer(0, 0)
+			_, err := known.Fetch(0, 0)
 			c.Must(err)
 		}
-		_, err = other.Answer(0, 0)
+		_, err = other.Fetch(0, 0)
 		c.Must(errors.Join(err, busy.Abort()))
 		time.Sleep(time.Second)
 		if got := n.Rep.Inspector.Stats().Missing; got != 2 {
@@ -262,10 +262,10 @@ func TestDoubtReadsFewRows(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		h.All()
+		h.PrepareAndCommit()
 		for range 50 {
 			h = c.Begin("app", update("K", "v"))
-			n.Applied(0, h.All())
+			n.Applied(0, h.PrepareAndCommit())
 		}
 		s := hook(n)
 		change(c, n, func(tx store.Txn) error {

@@ -226,7 +226,7 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 		s, err := auth.Issue(tok, auth.TokenRequest{Name: "old", Verbs: []string{"read"}, Prefixes: []string{"app"}})
 		c.Must(err)
 		kept, revocation := c.Signed(s), c.Signed(auth.Revocation(there))
-		c.Enforce(c.Config(), commitlog.Control, 0)
+		c.ActivateConfig(c.Config(), commitlog.Control, 0)
 		c.Append(commitlog.Control, kept)
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, revocation))
 		if book := n.Rep.Partitions.Tokens(); book.Has(tok.ID) || book.Has(there) {

@@ -17,9 +17,9 @@ import (
 func TestTooOld(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		h := c.Begin("app", create("K", "v"))
-		h.Stage(0, 1, 2, 3)
+		h.PrepareAt(0, 1, 2, 3)
 		last := h.Commit()
 		next := c.Config()
 		next.Level, next.Software = meta.Level+1, "dsv v9"

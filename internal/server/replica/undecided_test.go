@@ -19,7 +19,7 @@ func TestTheListOfUndecidedChangesIsBounded(t *testing.T) {
 			ops = append(ops, core.Op{Kind: metapb.OpKind_DELETE, Key: fmt.Sprint("K", i)})
 		}
 		for range 100 {
-			c.Begin("app", ops...).Stage(0)
+			c.Begin("app", ops...).PrepareAt(0)
 		}
 		c.Nodes[0].View(func(tx store.Txn) error {
 			named, _, more, err := state.Undecided(tx)

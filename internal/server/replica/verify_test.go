@@ -37,9 +37,9 @@ func TestLostMetadataIsNoticed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 				n := c.Nodes[0]
-				c.Begin("app", create("K", "v")).All()
+				c.Begin("app", create("K", "v")).PrepareAndCommit()
 				h := c.Begin("app", update("K", "w"))
-				n.Applied(0, h.All())
+				n.Applied(0, h.PrepareAndCommit())
 				n.Crash()
 				change(c, n, func(tx store.Txn) error {
 					_, err := tx.Delete(first(tx, kind))
@@ -60,7 +60,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		n.Applied(0, h.All())
+		n.Applied(0, h.PrepareAndCommit())
 		old := n.Rep.Identity.ID()
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {
@@ -99,14 +99,14 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 func TestOlderMetadataIsNoticed(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		n.Applied(0, c.Begin("app", create("K", "v")).All())
+		n.Applied(0, c.Begin("app", create("K", "v")).PrepareAndCommit())
 		var old store.Row
 		n.View(func(tx store.Txn) error {
 			items, _, err := tx.Scan([]byte("m\x00\x00s"), store.Page{Limit: 1})
 			old = items[0]
 			return err
 		})
-		n.Applied(0, c.Begin("app", update("K", "w")).All())
+		n.Applied(0, c.Begin("app", update("K", "w")).PrepareAndCommit())
 		n.Crash()
 		change(c, n, func(tx store.Txn) error { return tx.Put(old.Key, old.Value) })
 		if err := n.Open(n.Config()); !errors.Is(err, state.ErrDamaged) {
@@ -122,7 +122,7 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 	for prefix, next := range map[string]error{"m\x00\x00v": state.ErrDamaged, "dtoken:": nil} { // tokens come back from the log
 		bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]
-			n.Applied(0, c.Begin("app", create("K", "v")).All())
+			n.Applied(0, c.Begin("app", create("K", "v")).PrepareAndCommit())
 			if time.Sleep(3 * time.Minute); n.Rep.Lifecycle.Err() != nil {
 				t.Fatalf("with sound rows: %v", n.Rep.Lifecycle.Err())
 			}

@@ -18,7 +18,7 @@ func TestPendingCountsUndecidedTransactions(t *testing.T) {
 			return st.Partitions[0].Pending
 		}
 		write := c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"})
-		write.Stage(0, 1, 2, 3)
+		write.PrepareAt(0, 1, 2, 3)
 		if got := pending(); got != 1 {
 			t.Errorf("%d pending before the COMMIT", got)
 		}

@@ -55,7 +55,7 @@ func TestOnlyADuplicateOutlastsItsCaller(t *testing.T) {
 		}
 
 		only := abandon(c, "CANCELED", func() {})
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		if state := c.StatusOf(1, only).State; state != meta.TxExpired {
 			t.Errorf("a canceled write is %v, want it expired", state)
 		}

@@ -29,10 +29,10 @@ func TestFullDiskOfTheGateway(t *testing.T) {
 			}
 			return nil
 		})
-		end := c.Tick(0)
+		end := c.AppendBarrier(0)
 		_, err := run(n, 4*time.Second, request(c, "K", "w"))
 		want(t, err, dsv.KindUnavailable, dsv.CodeDiskFull, "")
-		if got := c.Tick(0); got != end+1 {
+		if got := c.AppendBarrier(0); got != end+1 {
 			t.Errorf("%d records of a refused write", got-end-1)
 		}
 		disk.Full.Store(false)
@@ -50,10 +50,10 @@ func TestDisksThatFillUp(t *testing.T) {
 		low := c.Nodes[1].FillableDisk()
 		warm(t, c, 0, 1)
 		low.Low.Store(true)
-		end := c.Tick(0)
+		end := c.AppendBarrier(0)
 		_, err := run(c.Nodes[1], 4*time.Second, request(c, "K", "v"))
 		want(t, err, dsv.KindUnavailable, dsv.CodeDiskFull, "")
-		if got := c.Tick(0); got != end+1 {
+		if got := c.AppendBarrier(0); got != end+1 {
 			t.Errorf("%d records of a refused write", got-end-1)
 		}
 		if _, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v")); err != nil {

@@ -72,10 +72,10 @@ func TestWaitingWritesShareARecord(t *testing.T) {
 		for _, w := range writes {
 			w.Ops[0].Key = writes[0].Ops[0].Key
 		}
-		asked := c.Asked.Load()
+		asked := c.PeerRequests.Load()
 		together(c, writes)
 		wantRecords(t, 1, writes...)
-		if n := c.Asked.Load() - asked; n != 2*4 {
+		if n := c.PeerRequests.Load() - asked; n != 2*4 {
 			t.Errorf("%d requests between nodes, want two to each other holder", n)
 		}
 		for i, w := range writes {
@@ -83,7 +83,7 @@ func TestWaitingWritesShareARecord(t *testing.T) {
 				t.Errorf("write %d made version %d", i, got)
 			}
 		}
-		c.AllHold(writes[0].NS, 12)
+		c.WaitShards(writes[0].NS, 12)
 	})
 }
 
@@ -113,8 +113,8 @@ func TestEachWriteOfAGroupHasItsOwnOutcome(t *testing.T) {
 		if w[5].Status.DuplicateOf != w[4].Tx {
 			t.Errorf("the repeated write: %+v, %v", w[5].Status, w[5].err)
 		}
-		c.Settled(time.Minute)
-		c.AllHold(w[0].NS, 5)
+		c.WaitSettled(time.Minute)
+		c.WaitShards(w[0].NS, 5)
 	})
 }
 
@@ -232,10 +232,10 @@ func TestCallerWhoLeavesTheQueuePreparesNothing(t *testing.T) {
 		warm(t, c, 0)
 		w := puts(c, 1)
 		w[0].limit = time.Millisecond
-		asked := c.Asked.Load()
+		asked := c.PeerRequests.Load()
 		together(c, w)
 		want(t, w[0].err, dsv.KindUnavailable, dsv.CodeWriteQuorum, dsv.PhaseWriting)
-		if n := c.Asked.Load() - asked; n != 4 {
+		if n := c.PeerRequests.Load() - asked; n != 4 {
 			t.Errorf("%d requests between nodes, want only those of the write before", n)
 		}
 	})
@@ -256,8 +256,8 @@ func TestGroupTrimsItsOwnVersions(t *testing.T) {
 		together(c, writes)
 		wantRecords(t, 1, writes...)
 		c.Heal(0, 4)
-		c.Settled(time.Minute)
-		c.AllHold(first.NS, 2+2) // The other two are of warm and together.
+		c.WaitSettled(time.Minute)
+		c.WaitShards(first.NS, 2+2) // The other two are of warm and together.
 	})
 }
 
@@ -268,10 +268,10 @@ func TestLoneWriteWaitsForNobody(t *testing.T) {
 		c.DelayLog(0, delay)
 		for range 5 {
 			var wg sync.WaitGroup
-			asked := c.Asked.Load()
+			asked := c.PeerRequests.Load()
 			wg.Go(func() { _, _ = run(c.Nodes[0], time.Second, request(c, "K", "v")) })
 			synctest.Wait()
-			if n := c.Asked.Load() - asked; n != 4 {
+			if n := c.PeerRequests.Load() - asked; n != 4 {
 				t.Errorf("%d holders were asked before any time had passed", n)
 			}
 			wg.Wait()

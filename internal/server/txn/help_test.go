@@ -45,7 +45,7 @@ func warm(t *testing.T, c *core.Cluster, nodes ...int) {
 			t.Fatal(err)
 		}
 	}
-	c.Settled(time.Minute)
+	c.WaitSettled(time.Minute)
 }
 
 // want checks kind, code and phase of an error.

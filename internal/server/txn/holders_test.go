@@ -79,8 +79,8 @@ func TestKeep(t *testing.T) {
 				t.Errorf("%+v, %v; want a duplicate of %v", dup, err, res.Tx)
 			}
 		}
-		c.Settled(time.Minute)
-		c.AllHold(core.Path("app", "K").NS, 1)
+		c.WaitSettled(time.Minute)
+		c.WaitShards(core.Path("app", "K").NS, 1)
 	})
 }
 
@@ -93,7 +93,7 @@ func TestHoldersValidate(t *testing.T) {
 		req.Caller = "token:" + req.Proof.Caller.ID
 		_, err := run(c.Nodes[0], 4*time.Second, req)
 		want(t, err, dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "")
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		if _, ok := c.Newest(0, core.Path("app", "K")); ok {
 			t.Error("it is there")
 		}
@@ -133,7 +133,7 @@ func TestAckOfAReplacedStore(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
 		c.CutLog(4) // the old process does not hear of it
-		_, off := c.Replace(c.Nodes[4])
+		_, off := c.ReplaceStore(c.Nodes[4])
 		c.Nodes[0].Applied(0, off)
 		c.Net.Delay(c.Nodes[0].Host, c.Nodes[3].Host, func() time.Duration { return 200 * time.Millisecond })
 		if _, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v")); err != nil {
@@ -175,7 +175,7 @@ func TestLateFill(t *testing.T) {
 					}
 					return nil
 				})
-				if end := c.Tick(0); end != res.Position.Offset+1 {
+				if end := c.AppendBarrier(0); end != res.Position.Offset+1 {
 					t.Errorf("%d records for it", end-res.Position.Offset-1)
 				}
 			})

@@ -65,7 +65,7 @@ func TestLogFallsSilent(t *testing.T) {
 				}
 				time.Sleep(5 * time.Second)
 				c.HealLog(0)
-				c.Settled(time.Minute)
+				c.WaitSettled(time.Minute)
 				if !first {
 					if s := c.StatusOf(1, res.Tx); s.State == meta.TxCommitted {
 						t.Errorf("refused and %v", s.State)
@@ -103,7 +103,7 @@ func TestDeadlineAfterCommit(t *testing.T) {
 					t.Errorf("operation %q, want %q", e.Operation, res.Tx)
 				}
 				c.HealLog(0)
-				c.Settled(time.Minute)
+				c.WaitSettled(time.Minute)
 				first := c.StatusOf(0, res.Tx)
 				if !first.State.Final() {
 					t.Fatalf("%v", first.State)
@@ -138,8 +138,8 @@ func TestLateCommit(t *testing.T) {
 				for range times {
 					late = append(late, seeTx(c, 1, "K", late...))
 					for range 4 {
-						c.Broker.Jump(5 * time.Second)
-						c.Tick(0)
+						c.Broker.AdvanceClock(5 * time.Second)
+						c.AppendBarrier(0)
 					}
 				}
 				wg.Wait()
@@ -150,9 +150,9 @@ func TestLateCommit(t *testing.T) {
 				} else {
 					want(t, err, dsv.KindUnavailable, dsv.CodeLogUnavailable, dsv.PhaseOrdering)
 				}
-				c.Settled(time.Minute)
+				c.WaitSettled(time.Minute)
 				for _, x := range late {
-					if s := c.Final(0, x); s.State != meta.TxExpired {
+					if s := c.WaitOutcome(0, x); s.State != meta.TxExpired {
 						t.Errorf("%v", s.State)
 					}
 				}
@@ -201,11 +201,11 @@ func TestProduceFaults(t *testing.T) {
 			}
 			before, _ := c.Newest(1, core.Path("app", "K"))
 			res, err := run(n, 4*time.Second, request(c, "K", "v"))
-			c.Settled(time.Minute)
-			c.Nodes[1].Applied(0, c.Tick(0))
+			c.WaitSettled(time.Minute)
+			c.Nodes[1].Applied(0, c.AppendBarrier(0))
 			after, _ := c.Newest(1, core.Path("app", "K"))
 			switch {
-			case err == nil && (after.Number != before.Number+1 || c.Final(1, res.Tx).State != meta.TxCommitted):
+			case err == nil && (after.Number != before.Number+1 || c.WaitOutcome(1, res.Tx).State != meta.TxCommitted):
 				t.Errorf("round %d: acknowledged version %d, %d before, %d after", i, res.Status.Results[0].Version, before.Number, after.Number)
 			case dsv.KindOf(err) == dsv.KindUnavailable && after.Number != before.Number:
 				t.Errorf("round %d: refused (%v), and version %d became %d", i, err, before.Number, after.Number)

@@ -123,7 +123,7 @@ func TestAnUnansweredEarlyProbeHoldsCommitBack(t *testing.T) {
 		_, err := run(c.Nodes[0], 4*time.Second, announced(c, "key"))
 		want(t, err, dsv.KindUnavailable, dsv.CodeLogUnavailable, dsv.PhaseOrdering)
 		c.HealLog(0)
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		if _, ok := c.Newest(1, core.Path("app", "K")); ok {
 			t.Error("a refused write is there")
 		}

@@ -28,8 +28,8 @@ func TestCommit(t *testing.T) {
 		if got := len(c.Commits(0)); got != 6 {
 			t.Errorf("%d records of 6 writes", got)
 		}
-		c.Settled(time.Minute)
-		c.AllHold(core.Path("app", "K").NS, 6)
+		c.WaitSettled(time.Minute)
+		c.WaitShards(core.Path("app", "K").NS, 6)
 	})
 }
 
@@ -39,7 +39,7 @@ func TestDeadlineBeforeCommit(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 				warm(t, c, 0)
-				c.AllHold(core.Path("app", "K").NS, 1)
+				c.WaitShards(core.Path("app", "K").NS, 1)
 				time.Sleep(quiet)
 				goodBy(t, c, quiet == 0)
 				c.Cut(0, 3)
@@ -51,7 +51,7 @@ func TestDeadlineBeforeCommit(t *testing.T) {
 				}
 				c.Heal(0, 3) // what was sent arrives now
 				c.Heal(0, 4)
-				c.Settled(time.Minute)
+				c.WaitSettled(time.Minute)
 				if got := len(c.Commits(0)); got != 1 {
 					t.Errorf("%d COMMITs, want that of the first write", got)
 				}
@@ -60,7 +60,7 @@ func TestDeadlineBeforeCommit(t *testing.T) {
 						t.Errorf("%s: %v", n.ID, s)
 					}
 				}
-				c.AllHold(core.Path("app", "K").NS, 1) // a PREPARE that its abort overtook expires by the clock
+				c.WaitShards(core.Path("app", "K").NS, 1) // a PREPARE that its abort overtook expires by the clock
 			})
 		})
 	}
@@ -81,7 +81,7 @@ func TestCommitComesLast(t *testing.T) {
 		if err != nil || res.Status.State != meta.TxCommitted || res.Tx != x {
 			t.Errorf("%+v, %v", res, err)
 		}
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 	})
 }
 
@@ -90,7 +90,7 @@ func TestCommitComesLast(t *testing.T) {
 func TestCrashBeforeCommit(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
-		c.AllHold(core.Path("app", "K").NS, 1)
+		c.WaitShards(core.Path("app", "K").NS, 1)
 		goodBy(t, c, true)
 		x, wait := stuck(c, 4*time.Second)
 		c.Nodes[0].Crash()
@@ -101,9 +101,9 @@ func TestCrashBeforeCommit(t *testing.T) {
 		if n := c.Nodes[1].Rep.Inspector.Stats().Staged; n != 1 {
 			t.Fatalf("%d staged", n)
 		}
-		c.SettledBut(time.Minute, 0)
+		c.WaitSettledExcept(time.Minute, 0)
 		for i, n := range c.Nodes[1:] {
-			if s := c.Final(i+1, x); s.State != meta.TxExpired {
+			if s := c.WaitOutcome(i+1, x); s.State != meta.TxExpired {
 				t.Errorf("%s: %v", n.ID, s.State)
 			}
 			if _, ok := c.Newest(i+1, core.Path("app", "K")); ok {
@@ -122,10 +122,10 @@ func TestRequestThatIsAlwaysVoid(t *testing.T) {
 		warm(t, c, 0)
 		req := request(c, "K", "v")
 		req.RequestID = string(make([]byte, meta.MaxRequestID+1))
-		end := c.Tick(0)
+		end := c.AppendBarrier(0)
 		_, err := run(c.Nodes[0], 4*time.Second, req)
 		want(t, err, dsv.KindInvalid, dsv.CodeInvalid, "")
-		if got := c.Tick(0); got != end+1 || c.Nodes[1].Rep.Inspector.Stats().Staged != 0 {
+		if got := c.AppendBarrier(0); got != end+1 || c.Nodes[1].Rep.Inspector.Stats().Staged != 0 {
 			t.Errorf("%d records, %d staged", got-end-1, c.Nodes[1].Rep.Inspector.Stats().Staged)
 		}
 	})
@@ -147,8 +147,8 @@ func TestForeignCommit(t *testing.T) {
 		want(t, err, dsv.KindUnavailable, dsv.CodeWriteQuorum, dsv.PhaseWriting)
 		c.Heal(0, 3)
 		c.Heal(0, 4)
-		c.Settled(time.Minute)
-		if s := c.Final(1, x); s.State != meta.TxExpired {
+		c.WaitSettled(time.Minute)
+		if s := c.WaitOutcome(1, x); s.State != meta.TxExpired {
 			t.Errorf("%v", s.State)
 		}
 		if _, ok := c.Newest(1, core.Path("app", "K")); ok {
@@ -173,7 +173,7 @@ func TestCommitWithOtherAcknowledgements(t *testing.T) {
 				wg.Go(func() { res, err = run(c.Nodes[0], 2*time.Second, request(c, "K", "v")) })
 				x := seeTx(c, 1, "K")
 				c.Nodes[3].Stop() // it would join again
-				c.Replace(c.Nodes[3])
+				c.ReplaceStore(c.Nodes[3])
 				time.Sleep(300 * time.Millisecond)
 				if heals {
 					c.Heal(0, 4)
@@ -197,7 +197,7 @@ func TestStopUnderWrites(t *testing.T) {
 	for name, stop := range map[string]func(*core.Cluster){
 		"close":    func(c *core.Cluster) { c.Nodes[0].Stop() },
 		"sealed":   func(c *core.Cluster) { c.Nodes[0].Peers.Seal() },
-		"replaced": func(c *core.Cluster) { c.Replace(c.Nodes[0]) },
+		"replaced": func(c *core.Cluster) { c.ReplaceStore(c.Nodes[0]) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -227,7 +227,7 @@ func TestStopUnderWrites(t *testing.T) {
 				stop(c)
 				wg.Wait()
 				close(out)
-				c.SettledBut(time.Minute, 0)
+				c.WaitSettledExcept(time.Minute, 0)
 				n := 0
 				for o := range out {
 					switch {

@@ -28,7 +28,7 @@ func TestUndeleteTooOften(t *testing.T) {
 		}
 		c.Must(change(metapb.OpKind_PUT))
 		c.Must(change(metapb.OpKind_DELETE))
-		c.Settled(time.Minute)
+		c.WaitSettled(time.Minute)
 		for _, n := range c.Nodes { // as 999 undeletes leave the row
 			tx, err := n.Store.Begin(context.Background(), store.ReadWrite)
 			c.Must(err)

@@ -35,12 +35,12 @@ func testOtherOwner(t *testing.T, at *site) {
 	must(t, put(st, "k", "the owner goes on"))
 }
 
-func testNote(t *testing.T, at *site) {
-	session := func(after string, whole, check bool) {
+func testCleanMark(t *testing.T, at *site) {
+	session := func(after string, intact, check bool) {
 		t.Helper()
 		st := at.open(t)
-		if st.Intact() != whole {
-			t.Fatalf("after %s, Whole is %v", after, !whole)
+		if st.Intact() != intact {
+			t.Fatalf("after %s, Whole is %v", after, !intact)
 		}
 		must(t, put(st, "k", after))
 		if check {

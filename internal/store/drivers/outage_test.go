@@ -95,6 +95,6 @@ func testCutOff(t *testing.T, at *site) {
 		if silence := w.Staleness(); silence < 3*time.Second {
 			t.Errorf("the watcher has heard of the database %v ago", silence)
 		}
-		network.mend(long.Enabled())
+		network.heal(long.Enabled())
 	})
 }

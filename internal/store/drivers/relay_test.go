@@ -20,7 +20,7 @@ type relay struct {
 
 func (r *relay) cut() { r.isCut.Store(true) }
 
-func (r *relay) mend(loseConnections bool) {
+func (r *relay) heal(loseConnections bool) {
 	if loseConnections {
 		r.era.Add(1)
 	}

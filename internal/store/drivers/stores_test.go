@@ -47,7 +47,7 @@ func testServer(t *testing.T, server *servers.Server) {
 	run("OtherOwner", testOtherOwner)
 	run("OvertakenReaders", testOvertakenReaders)
 	run("ConflictWritesNothing", testConflictWritesNothing)
-	run("Note", testNote)
+	run("Note", testCleanMark)
 	if server.Config.OnServer() {
 		run("ForeignWrite", testForeignWrite)
 		run("WrongCredentials", testWrongCredentials)
@@ -155,7 +155,7 @@ func wantErr(t *testing.T, err, want error) {
 // await waits until f returns the wanted error, which may be nil.
 func await(t *testing.T, want error, f func() error) {
 	t.Helper()
-	must(t, cluster.Within(t.Context(), 90*time.Second, func() error {
+	must(t, cluster.Retry(t.Context(), 90*time.Second, func() error {
 		if err := f(); !errors.Is(err, want) {
 			return fmt.Errorf("error %v, want %v", err, want)
 		}

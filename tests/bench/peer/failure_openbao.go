@@ -63,8 +63,8 @@ func (b *openBao) awaitRejoin(ctx context.Context, node int) error {
 
 func (b *openBao) newClient() (failoverClient, error) { return &baoClient{bao: b, at: b.leader()}, nil }
 
-// baoPatience is how long a client waits for one node. It is short, so that the pause is OpenBao's and not the client's.
-const baoPatience = 200 * time.Millisecond
+// baoTimeout is how long a client waits for one node. It is short, so that the pause is OpenBao's and not the client's.
+const baoTimeout = 200 * time.Millisecond
 
 // baoClient goes round the nodes, and stays with the one that answers.
 type baoClient struct {
@@ -102,12 +102,12 @@ func (c *baoClient) connect(ctx context.Context) (err error) {
 	if c.conn != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, baoPatience)
+	ctx, cancel := context.WithTimeout(ctx, baoTimeout)
 	defer cancel()
 	if c.conn, err = c.bao.system.dial(ctx, c.bao.addrs[c.at]); err != nil {
 		return err
 	}
-	c.conn.timeout = baoPatience
+	c.conn.timeout = baoTimeout
 	return nil
 }
 

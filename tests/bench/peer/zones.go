@@ -100,5 +100,5 @@ func leadFromFirstZone(ctx context.Context, c *cluster.Cluster) error {
 		return err
 	}
 	defer admin.Close()
-	return cluster.Within(ctx, time.Minute, func() error { return admin.Lead(ctx, 1) })
+	return cluster.Retry(ctx, time.Minute, func() error { return admin.Lead(ctx, 1) })
 }

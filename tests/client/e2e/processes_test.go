@@ -51,7 +51,7 @@ func TestOneClientUntilItsFingerprintIsTooOld(t *testing.T) {
 	works("under a new prefix", err)
 
 	replace := func(old, next dsv.NodeID) error {
-		address, start, err := site.Newcomer(next)
+		address, start, err := site.PlanNodeWithStart(next)
 		wantError(t, err, "")
 		running := make(chan error, 1)
 		go func() { running <- start(ctx) }()
@@ -59,7 +59,7 @@ func TestOneClientUntilItsFingerprintIsTooOld(t *testing.T) {
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
-		return errors.Join(<-running, site.Leave(old))
+		return errors.Join(<-running, site.RemoveNode(old))
 	}
 	works("with one new member", replace("n1", "n6"))
 	works("with two new members", replace("n2", "n7"))

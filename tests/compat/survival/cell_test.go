@@ -61,7 +61,7 @@ func secret(value string) dsv.Secret { return dsv.SecretOf([]byte(value)) }
 func (c *cell) set(s *auth.Setting, err error) string {
 	c.t.Helper()
 	c.ok(nil, err)
-	c.ok(nil, c.Administer(c.ctx, c.api(), s))
+	c.ok(nil, c.PutAdminSetting(c.ctx, c.api(), s))
 	return s.GetId()
 }
 

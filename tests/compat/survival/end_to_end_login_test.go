@@ -56,7 +56,7 @@ func (c *cell) endToEndLogin() {
 	c.set(auth.BindingSetting(c.endToEndBinding()))
 	direct := c.endToEnd(c.Endpoints()...)
 	defer direct.Close()
-	c.must(cluster.Within(c.ctx, patience, func() error { // Some members may not have the binding yet.
+	c.must(cluster.Retry(c.ctx, waitTimeout, func() error { // Some members may not have the binding yet.
 		login, err := direct.Login(c.ctx, c.endToEndRequest(c.name))
 		c.tokens["end-to-end"] = login.Token
 		return err

@@ -25,10 +25,10 @@ var events = []*event{crash, newDisks, newMembers, storeMove, logRebuild, logMov
 var crash = &event{
 	name: "crash", page: "runbooks/power-cut.md", what: "All nodes, keepers and the broker are killed at once.",
 	run: func(s *site) {
-		s.must(s.Off())
-		s.must(s.On(s.ctx))
-		s.unseal(func(person string) []string {
-			return []string{"unseal", s.Layout().CustodianKey(person)}
+		s.must(s.PowerOff())
+		s.must(s.PowerOn(s.ctx))
+		s.unseal(func(name string) []string {
+			return []string{"unseal", s.Layout().CustodianKey(name)}
 		})
 	},
 }
@@ -46,12 +46,12 @@ var newMembers = &event{
 	run: func(s *site) {
 		for range s.Nodes() {
 			old := s.NodeID(0)
-			address, start, err := s.Newcomer(old + "-b")
+			address, start, err := s.PlanNodeWithStart(old + "-b")
 			s.must(err)
 			started := make(chan error, 1)
 			go func() { started <- start(s.ctx) }()
 			s.operate("member", "replace", string(old), address, "--zone", s.topology().Zones.Of(old))
-			s.must(errors.Join(<-started, s.Leave(old)))
+			s.must(errors.Join(<-started, s.RemoveNode(old)))
 			s.connect()
 			s.awaitStatus(healthy)
 		}
@@ -131,25 +131,25 @@ func (s *site) appendTo(file, line string) {
 // restartEach stops one node after the other as soon as it may stop, changes it, and starts it again.
 func (s *site) restartEach(change func(node int)) {
 	for i := range s.Nodes() {
-		s.ctl("nodes", "may-stop", string(s.NodeID(i)), "--wait", patience.String())
+		s.ctl("nodes", "may-stop", string(s.NodeID(i)), "--wait", waitTimeout.String())
 		s.must(s.Node(i).Stop())
 		change(i)
 		s.must(s.Node(i).Start())
-		s.must(s.within(patience, func() error { _, err := s.nodes[i].Status(s.ctx); return err }))
+		s.must(s.within(waitTimeout, func() error { _, err := s.nodes[i].Status(s.ctx); return err }))
 	}
 }
 
 // verifyAudit is the last step of a planned replacement, which must raise no alarm.
 func (s *site) verifyAudit() {
-	if err := s.within(patience/3, func() error { return s.tryCtl([]string{"audit", "verify"}) }); err != nil {
+	if err := s.within(waitTimeout/3, func() error { return s.tryCtl([]string{"audit", "verify"}) }); err != nil {
 		s.t.Error(err)
 	}
 }
 
 // unseal has two of the three custodians run their command, until it reaches all nodes.
-func (s *site) unseal(command func(person string) []string) {
-	for _, person := range []string{"person-1", "person-3"} {
-		s.retry(command(person)...)
+func (s *site) unseal(command func(name string) []string) {
+	for _, name := range []string{"person-1", "person-3"} {
+		s.retry(command(name)...)
 	}
 }
 
@@ -176,8 +176,8 @@ func (s *site) restoreFrom(backups []string, flags ...string) {
 	id := s.topology().Cluster.ID
 	s.must(s.Close())
 	s.start(cluster.Options{Restore: backups, Init: append(flags, "--fingerprint", id)})
-	s.unseal(func(person string) []string { return s.Printed("unseal", "KEY_FILE", old.CustodianKey(person)) })
-	rebuild := s.Printed("log rebuild", "OPERATOR_KEY", s.operatorKey)
+	s.unseal(func(name string) []string { return s.PrintedArgs("unseal", "KEY_FILE", old.CustodianKey(name)) })
+	rebuild := s.PrintedArgs("log rebuild", "OPERATOR_KEY", s.operatorKey)
 	s.retry(append(rebuild, "--keep-token", strings.Join(s.kept, ","))...) // It refuses while a node reads its backup.
 	s.connect()
 }

@@ -25,7 +25,7 @@ var exposedLines = []line{{
 		c.memo = token.ID
 		for _, endpoint := range c.Endpoints() {
 			careless := c.clientOf(token.Text(), endpoint)
-			c.must(c.within(patience, func() error {
+			c.must(c.within(waitTimeout, func() error {
 				if _, err := careless.Get(c.ctx, c.path("K"), nil); dsv.CodeOf(err) != dsv.CodeAdministration {
 					return err
 				}

@@ -66,7 +66,7 @@ func (c *cell) rotations() (entries []rotate.Entry) {
 	for _, key := range []string{"DONE", "HALF"} {
 		entries = append(entries, rotate.Entry{
 			Secret: c.path(key), Record: c.recordOf(key), Target: passwords{cell: c, key: key},
-			Every: 24 * time.Hour, Timeout: patience, PasswordFormat: rotate.PasswordFormat{Length: 32},
+			Every: 24 * time.Hour, Timeout: waitTimeout, PasswordFormat: rotate.PasswordFormat{Length: 32},
 		})
 	}
 	return entries

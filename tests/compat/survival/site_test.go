@@ -20,7 +20,7 @@ import (
 )
 
 // waitTimeout is how long a step may take on a busy machine.
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
 // site is a cluster with its operator and its clients. Its methods end the test at an error.
 type site struct {
@@ -66,7 +66,7 @@ func (s *site) start(o cluster.Options) {
 	o.Dir = s.t.TempDir()
 	o.Partitions = long.Choose(2, 12)
 	release.Tree.Bin(s.t) // The build does not count as part of the start.
-	ctx, cancel := context.WithTimeout(s.ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(s.ctx, 2*waitTimeout)
 	defer cancel()
 	c, err := cluster.Start(ctx, o)
 	s.must(err)
@@ -91,7 +91,7 @@ func (s *site) must(err error) {
 }
 
 func (s *site) within(limit time.Duration, f func() error) error {
-	return cluster.Within(s.ctx, limit, f)
+	return cluster.Retry(s.ctx, limit, f)
 }
 
 // connect creates new clients for the present members.
@@ -169,7 +169,7 @@ func (s *site) startLoad(cells []*cell) {
 func (s *site) awaitLoad() {
 	for _, runs := range s.loads {
 		goal := runs.Load() + 2
-		s.must(s.within(patience, func() error {
+		s.must(s.within(waitTimeout, func() error {
 			if runs.Load() < goal {
 				return fmt.Errorf("a writer stands still after %d writes", runs.Load())
 			}
@@ -179,7 +179,7 @@ func (s *site) awaitLoad() {
 }
 
 func (s *site) tryCtl(args []string) error {
-	ctx, cancel := context.WithTimeout(s.ctx, 2*patience)
+	ctx, cancel := context.WithTimeout(s.ctx, 2*waitTimeout)
 	defer cancel()
 	out, err := s.Ctl(ctx, args...).CombinedOutput()
 	if err != nil {
@@ -197,7 +197,7 @@ func (s *site) ctl(args ...string) {
 
 func (s *site) retry(args ...string) {
 	s.t.Helper()
-	s.must(s.within(patience, func() error { return s.tryCtl(args) }))
+	s.must(s.within(waitTimeout, func() error { return s.tryCtl(args) }))
 }
 
 func (s *site) asOperator(args ...string) []string {
@@ -212,7 +212,7 @@ func (s *site) operate(args ...string) {
 // statusOfAll waits until check accepts the status of each node, and awaitStatus ends the test otherwise.
 func (s *site) statusOfAll(check func(dsv.Status) error) error {
 	for _, node := range s.nodes {
-		err := s.within(patience, func() error {
+		err := s.within(waitTimeout, func() error {
 			status, err := node.Status(s.ctx)
 			if err != nil {
 				return err

@@ -103,7 +103,7 @@ func play(t *testing.T, chain []*event) {
 			s.checkLog(!e.fromRelease)
 		}
 		s.happen(e, fresh)
-		waitLeft := patience
+		waitLeft := waitTimeout
 		cells = slices.DeleteFunc(append(cells, fresh...), func(c *cell) bool { return !c.judge(e, &waitLeft) })
 		t.Logf("%s: %d states are compared", e.name, len(cells))
 	}
@@ -116,7 +116,7 @@ func playAlone(t *testing.T, l *line) {
 	c := s.write(l, "alone", l.only[0])
 	for _, e := range l.only {
 		s.happen(e, nil)
-		c.judge(e, new(patience))
+		c.judge(e, new(waitTimeout))
 	}
 }
 
@@ -124,7 +124,7 @@ func playAlone(t *testing.T, l *line) {
 func (s *site) write(l *line, name string, before *event) *cell {
 	c := newCell(s, l, name, before)
 	l.write(c)
-	err := s.within(patience, func() (err error) {
+	err := s.within(waitTimeout, func() (err error) {
 		if c.before, err = c.answers(); err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (s *site) write(l *line, name string, before *event) *cell {
 // node gives no verdict or the nodes differ, and all cells share the time for that.
 func (c *cell) judge(e *event, waitLeft *time.Duration) (kept bool) {
 	var after string
-	err := c.within(max(*waitLeft, patience/20), func() (err error) {
+	err := c.within(max(*waitLeft, waitTimeout/20), func() (err error) {
 		after, err = c.answers()
 		return err
 	})

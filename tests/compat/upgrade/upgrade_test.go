@@ -158,7 +158,7 @@ func (w *world) end() {
 
 func (w *world) until(what string, f func() error) {
 	w.t.Helper()
-	if err := cluster.Within(w.t.Context(), limit, f); err != nil {
+	if err := cluster.Retry(w.t.Context(), limit, f); err != nil {
 		w.t.Fatalf("%s: %v", what, err)
 	}
 }

@@ -176,7 +176,7 @@ func (s *site) onTerminal(line string) typed {
 // readUntil returns what the command writes, up to text.
 func (c typed) readUntil(text string) string {
 	c.t.Helper()
-	must(c.t, c.control.SetReadDeadline(time.Now().Add(long.Patience)))
+	must(c.t, c.control.SetReadDeadline(time.Now().Add(long.Timeout)))
 	var seen []byte
 	for b := make([]byte, 1); !bytes.HasSuffix(seen, []byte(text)); seen = append(seen, b[0]) {
 		if _, err := c.control.Read(b); err != nil {

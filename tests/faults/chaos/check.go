@@ -19,7 +19,7 @@ import (
 // check is the verdict on a run whose clients asked for so long.
 func (r *run) check(ctx context.Context, took time.Duration) error {
 	ended := time.Now()
-	err := r.awaitWhole(ctx, *heal)
+	err := r.awaitInSync(ctx, *heal)
 	if err == nil {
 		r.say("the cluster is whole after %.1f s: nothing staged, no holes", time.Since(ended).Seconds())
 	}
@@ -45,7 +45,7 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 		if r.tally.counts()[diedFull] > 0 {
 			said = noRoomForTable.ReplaceAllString(said, "")
 		}
-		if err := disk.Crash(said); err != nil {
+		if err := disk.CheckNoCrash(said); err != nil {
 			return fmt.Errorf("%s: %w", name(i), err)
 		}
 	}
@@ -58,14 +58,14 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 	return r.allRun()
 }
 
-// awaitWhole waits until the cluster is at rest and lacks nothing. Nobody may write meanwhile.
-func (r *run) awaitWhole(ctx context.Context, limit time.Duration) error {
+// awaitInSync waits until the cluster is at rest and lacks nothing. Nobody may write meanwhile.
+func (r *run) awaitInSync(ctx context.Context, limit time.Duration) error {
 	var ended error
-	err := cluster.Within(ctx, limit, func() error {
+	err := cluster.Retry(ctx, limit, func() error {
 		if ended = r.allRun(); ended != nil {
 			return nil
 		}
-		return r.whole(ctx)
+		return r.checkInSync(ctx)
 	})
 	if err != nil {
 		return fmt.Errorf("the cluster is not whole %w", err)
@@ -73,14 +73,14 @@ func (r *run) awaitWhole(ctx context.Context, limit time.Duration) error {
 	return ended
 }
 
-func (r *run) whole(ctx context.Context) error {
-	all, err := cluster.Whole(ctx, r.at)
+func (r *run) checkInSync(ctx context.Context) error {
+	all, err := cluster.CheckInSync(ctx, r.at)
 	if err != nil {
 		return err
 	}
 	for _, s := range all {
-		if shards := cluster.Own(s).Shards; shards != cluster.Own(all[0]).Shards {
-			return fmt.Errorf("%s has %d shards, and n1 has %d", s.Node, shards, cluster.Own(all[0]).Shards)
+		if shards := cluster.SelfStatus(s).Shards; shards != cluster.SelfStatus(all[0]).Shards {
+			return fmt.Errorf("%s has %d shards, and n1 has %d", s.Node, shards, cluster.SelfStatus(all[0]).Shards)
 		}
 	}
 	return nil
@@ -92,8 +92,8 @@ func (r *run) noOrphans(ctx context.Context) error {
 	defer cancel()
 	versions := r.tally.counts()[readBack]
 	for _, p := range r.fillers {
-		if err := cluster.Within(ctx, *patience, func() error {
-			out, err := history.Ask(ctx, r.at[0], p, history.Input{Kind: history.Get})
+		if err := cluster.Retry(ctx, *patience, func() error {
+			out, err := history.Execute(ctx, r.at[0], p, history.Input{Kind: history.Get})
 			versions += int(out.Version)
 			return err
 		}); err != nil {
@@ -105,7 +105,7 @@ func (r *run) noOrphans(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.awaitWhole(ctx, *heal); err != nil {
+	if err := r.awaitInSync(ctx, *heal); err != nil {
 		return err
 	}
 	_, own, err := r.status(ctx, 0) // all have as many
@@ -137,7 +137,7 @@ func (r *run) compareDigests(ctx context.Context) error {
 		r.fillers = append(r.fillers, p)
 		wg.Go(func() {
 			for left := digestEvery - at.Applied%digestEvery; left > 0 && errs[i] == nil; left -= nodes {
-				errs[i] = cluster.Within(ctx, *patience, func() error {
+				errs[i] = cluster.Retry(ctx, *patience, func() error {
 					_, err := r.at[node].Put(ctx, p, dsv.SecretOf(fmt.Append(nil, time.Now())), nil)
 					return err
 				})
@@ -148,7 +148,7 @@ func (r *run) compareDigests(ctx context.Context) error {
 	if err := cmp.Or(errs...); err != nil {
 		return fmt.Errorf("a write after all faults: %w", err)
 	}
-	if err := r.awaitWhole(ctx, *patience); err != nil {
+	if err := r.awaitInSync(ctx, *patience); err != nil {
 		return err
 	}
 	digests := map[int]string{} // by partition
@@ -176,7 +176,7 @@ func (r *run) status(ctx context.Context, i int) (s dsv.Status, own dsv.MemberSt
 	if s, err = r.at[i].Status(ctx); err != nil {
 		return s, own, fmt.Errorf("%s: %w", name(i), err)
 	}
-	own = cluster.Own(s)
+	own = cluster.SelfStatus(s)
 	if !own.Whole || own.Holes != 0 {
 		err = fmt.Errorf("%s is not whole: it has %d holes and lags by %d, and says %q %q", name(i), own.Holes, own.Lag, s.Why, s.Alarms)
 	}
@@ -186,14 +186,14 @@ func (r *run) status(ctx context.Context, i int) (s dsv.Status, own dsv.MemberSt
 // readBack checks the ledger, and ends the history with a read of each key. It returns what became of each write, by
 // its value. A delete without an answer stays unknown.
 func (r *run) readBack(ctx context.Context) (map[string]history.Output, error) {
-	report, err := ledger.Check(ctx, &r.load.ledger, r.at, ledger.Options{Patience: *patience, OneNode: true, Shards: true})
+	report, err := ledger.Check(ctx, &r.load.ledger, r.at, ledger.Options{Timeout: *patience, OneNode: true, Shards: true})
 	if err != nil {
 		return nil, err
 	}
 	r.tally.add(readBack, report.Versions)
 	learned := map[string]history.Output{}
 	for _, w := range report.Writes {
-		switch w.Fate {
+		switch w.Result {
 		case ledger.Acknowledged:
 			learned[w.Value] = history.Output{Version: w.Version}
 		case ledger.Refused:
@@ -201,12 +201,12 @@ func (r *run) readBack(ctx context.Context) (map[string]history.Output, error) {
 		default:
 			learned[w.Value] = history.Output{Outcome: history.Unknown}
 		}
-		if ledger.FateOf(w.Err) == ledger.Unknown {
+		if ledger.ResultOf(w.Err) == ledger.Unknown {
 			r.tally.add("writes settled by their id", 1)
 		}
 	}
 	for i, k := range r.load.keys {
-		if err := cluster.Within(ctx, *patience, func() error { return r.readLast(ctx, i%nodes, k.path) }); err != nil {
+		if err := cluster.Retry(ctx, *patience, func() error { return r.readLast(ctx, i%nodes, k.path) }); err != nil {
 			return nil, fmt.Errorf("%s: %w", k.path, err)
 		}
 	}
@@ -217,7 +217,7 @@ func (r *run) readBack(ctx context.Context) (map[string]history.Output, error) {
 func (r *run) readLast(ctx context.Context, node int, p dsv.Path) (err error) {
 	in := history.Input{Key: p.String(), Kind: history.Get}
 	out := r.load.history.Do(r.Clients+node, in, func() (out history.Output) {
-		out, err = history.Ask(ctx, r.at[node], p, in)
+		out, err = history.Execute(ctx, r.at[node], p, in)
 		return out
 	})
 	if out.Outcome == history.NotFound {

@@ -65,7 +65,7 @@ func (r *run) damage(ctx context.Context, f fault) error {
 
 // awaitRest waits until no write is under way, and every holder has all its shards.
 func (r *run) awaitRest(ctx context.Context) error {
-	if err := cluster.Within(ctx, *patience, func() error {
+	if err := cluster.Retry(ctx, *patience, func() error {
 		if r.load.writing.Load() > 0 {
 			return errors.New("a client still writes")
 		}
@@ -73,7 +73,7 @@ func (r *run) awaitRest(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return r.awaitWhole(ctx, *patience)
+	return r.awaitInSync(ctx, *patience)
 }
 
 func (r *run) oldDir(i int) string { return filepath.Join(r.dir, "old", name(i)) }
@@ -162,7 +162,7 @@ func (r *run) startDamaged(ctx context.Context, list []int) error {
 		}
 	}
 	for _, i := range ended {
-		away, last, err := disk.Refusal(r.said(i)[before[i]:], r.c.DataDir(i))
+		away, last, err := disk.ParseRefusal(r.said(i)[before[i]:], r.c.DataDir(i))
 		if err != nil {
 			return fmt.Errorf("%s has ended: %w", name(i), err)
 		}
@@ -190,7 +190,7 @@ func (r *run) aside(i int) string { return r.c.DataDir(i) + ".damaged" }
 // other. The documents show no way out of that, so this goes on after the no.
 func (r *run) mayStop(ctx context.Context, i int, twoEnded bool) error {
 	limit, _ := ctx.Deadline()
-	return cluster.Within(ctx, time.Until(limit), func() error {
+	return cluster.Retry(ctx, time.Until(limit), func() error {
 		out, err := r.c.Ctl(ctx, "nodes", "may-stop", name(i)).CombinedOutput()
 		if err != nil && twoEnded && bytes.Contains(out, []byte("does not answer")) {
 			r.say("  against dsvctl, which says: %s", strings.Join(strings.Fields(string(out)), " "))
@@ -208,7 +208,7 @@ func (r *run) mayStop(ctx context.Context, i int, twoEnded bool) error {
 func (r *run) recovers(ctx context.Context, list []int) error {
 	limit, _ := ctx.Deadline()
 	return each(list, func(i int) error {
-		err := cluster.Within(ctx, time.Until(limit), func() error {
+		err := cluster.Retry(ctx, time.Until(limit), func() error {
 			if !r.c.Node(i).Running() {
 				return nil
 			}

@@ -121,7 +121,7 @@ func (r *run) pauseBroker(ctx context.Context, f fault) error {
 // moveLeaders gives each partition another leader, with no broker going down. A broker that is cut off or
 // behind cannot lead, so it tries until one has moved.
 func (r *run) moveLeaders(ctx context.Context, _ fault) error {
-	return cluster.Within(ctx, *patience, func() error {
+	return cluster.Retry(ctx, *patience, func() error {
 		moved, err := r.c.Kafka().MoveLeaders(ctx)
 		if r.tally.add("leaders moved", moved); moved > 0 {
 			return nil

@@ -122,12 +122,12 @@ func (l *load) ask(ctx context.Context, r *rand.Rand, c, n int, usual map[histor
 	var err error
 	began := time.Now()
 	out := l.history.Do(c, in, func() (out history.Output) {
-		out, err = history.Ask(asking, l.at[node], k.path, in)
+		out, err = history.Execute(asking, l.at[node], k.path, in)
 		return out
 	})
 	l.waiting[node].Add(-1)
 	if !reads(in) {
-		l.ledger.Add(ledger.Write{Path: k.path, Value: in.Value, Delete: in.Kind == history.Delete, Fate: ledger.FateOf(err), Version: out.Version, Err: err})
+		l.ledger.Add(ledger.Write{Path: k.path, Value: in.Value, Delete: in.Kind == history.Delete, Result: ledger.ResultOf(err), Version: out.Version, Err: err})
 	}
 	switch e := dsv.AsError(err); {
 	case out.Outcome != history.Unknown && out.Outcome != history.NoEffect:

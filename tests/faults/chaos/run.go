@@ -64,10 +64,10 @@ func (r *run) play(ctx context.Context) (err error) {
 	}
 	_, _ = fmt.Fprintln(r.timeline, "FAILED:", err)
 	if r.load != nil {
-		err = errors.Join(err, r.load.history.Keep(r.kept, "history", *patience))
+		err = errors.Join(err, r.load.history.Save(r.kept, "history", *patience))
 	}
 	if r.settled != nil {
-		err = errors.Join(err, r.settled.Keep(r.kept, "settled", *patience))
+		err = errors.Join(err, r.settled.Save(r.kept, "settled", *patience))
 	}
 	return err
 }
@@ -109,7 +109,7 @@ func (r *run) start(ctx context.Context) (err error) {
 		}
 		r.at = append(r.at, cl)
 	}
-	return r.awaitWhole(ctx, *patience)
+	return r.awaitInSync(ctx, *patience)
 }
 
 func (r *run) breakAndCheck(ctx context.Context) error {

@@ -91,8 +91,8 @@ func (d *drill) backup() {
 	})
 	for _, name := range []string{"person-1.key", "person-3.key"} {
 		d.Step("dsvctl unseal "+name, func(ctx context.Context) error {
-			return cluster.Within(ctx, 30*time.Second, func() error {
-				table, err := d.c.Ctl(ctx, d.c.Printed("unseal", "KEY_FILE", safe(name))...).Output()
+			return cluster.Retry(ctx, 30*time.Second, func() error {
+				table, err := d.c.Ctl(ctx, d.c.PrintedArgs("unseal", "KEY_FILE", safe(name))...).Output()
 				d.Note("\n%s", bytes.TrimSpace(table))
 				if err != nil || len(regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`).FindAll(table, -1)) < 3 {
 					return fmt.Errorf("dsvctl unseal: %w: %s", err, table)
@@ -104,7 +104,7 @@ func (d *drill) backup() {
 	d.Step("the machine of n5 fails", func(context.Context) error { return d.c.Node(4).Kill() })
 	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
 		for {
-			args := d.c.Printed("log rebuild", "OPERATOR_KEY", safe("operator.key"))
+			args := d.c.PrintedArgs("log rebuild", "OPERATOR_KEY", safe("operator.key"))
 			out, err := d.c.Ctl(ctx, append(args, "--keep-token", keep)...).CombinedOutput()
 			if err == nil || !bytes.Contains(out, []byte(recovery.ErrStoreNotOpen.Error())) { // else a node still reads its backup
 				return out, err
@@ -141,7 +141,7 @@ func (d *drill) backup() {
 	d.Step("the secrets are back", func(ctx context.Context) error {
 		left := enough
 		for p := range d.ledger.Values() { // in no order
-			if err := cluster.Within(ctx, time.Minute, func() error { _, err := d.clients[0].Get(ctx, p, nil); return err }); err != nil {
+			if err := cluster.Retry(ctx, time.Minute, func() error { _, err := d.clients[0].Get(ctx, p, nil); return err }); err != nil {
 				return err
 			}
 			if left--; left == 0 {
@@ -167,7 +167,7 @@ func (d *drill) backup() {
 	}
 	d.Step("n5 comes later", func(context.Context) error { return d.c.Node(4).Start() })
 	d.Step("all nodes are healthy", d.healthy)
-	d.Step("the power goes, and the people have their new keys", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.sealed(ctx)) })
+	d.Step("the power goes, and the people have their new keys", func(ctx context.Context) error { return errors.Join(d.c.PowerOff(), d.sealed(ctx)) })
 	d.unseal()
 }
 
@@ -183,7 +183,7 @@ func (d *drill) batches(ctx context.Context) error {
 			}
 			value := rand.Text()
 			ops[j] = dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte(value))}
-			d.ledger.Add(ledger.Write{Path: p, Value: value, Fate: ledger.Acknowledged, Version: 1}) // or the drill ends
+			d.ledger.Add(ledger.Write{Path: p, Value: value, Result: ledger.Acknowledged, Version: 1}) // or the drill ends
 		}
 		// When five nodes merge large tables at once on two cores, an answer can come too late.
 		once := &client.WriteOptions{IdempotencyKey: rand.Text()}

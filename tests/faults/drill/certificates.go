@@ -19,7 +19,7 @@ func (d *drill) certificates() {
 	d.Step("nine processes are up, with certificates for a minute", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	d.Step("every certificate has ended", func(ctx context.Context) error {
-		return cluster.Within(ctx, 90*time.Second, func() error {
+		return cluster.Retry(ctx, 90*time.Second, func() error {
 			table, err := d.ctl(ctx, "certs", "--dir", d.c.Layout().Dir)
 			if err == nil && bytes.Contains(table, []byte(" soon ")) {
 				err = fmt.Errorf("some are good:\n%s", table)
@@ -63,7 +63,7 @@ func (d *drill) restarted(ctx context.Context, p *cluster.Process, name, words s
 	if err := errors.Join(err, p.Start()); err != nil {
 		return err
 	}
-	return cluster.Within(ctx, 30*time.Second, func() error {
+	return cluster.Retry(ctx, 30*time.Second, func() error {
 		now, err := os.ReadFile(log)
 		if n := bytes.Count(now, []byte(words)) - bytes.Count(before, []byte(words)); err == nil && n < more {
 			err = fmt.Errorf("%s has logged %q %d times, not %d", name, words, n, more)

@@ -34,7 +34,7 @@ func (d *drill) damage() {
 	goesOn := func(ctx context.Context) error {
 		for _, w := range there[:1] {
 			for _, cl := range d.nodes {
-				if err := cluster.Within(ctx, 30*time.Second, func() error { // until the node has noticed
+				if err := cluster.Retry(ctx, 30*time.Second, func() error { // until the node has noticed
 					soon, cancel := context.WithTimeout(ctx, time.Second)
 					defer cancel()
 					if _, err := cl.Get(soon, w.Path, nil); dsv.CodeOf(err) != dsv.CodeLogDiverged {
@@ -115,7 +115,7 @@ func (d *drill) damage() {
 			return fmt.Errorf("it warns of %d nodes", warned)
 		}
 		for _, cl := range d.nodes {
-			if err := cluster.Within(ctx, 30*time.Second, func() error {
+			if err := cluster.Retry(ctx, 30*time.Second, func() error {
 				s, err := cl.Status(ctx)
 				if err == nil && !slices.ContainsFunc(s.Alarms, func(a string) bool { return strings.Contains(a, "once enough keepers hold its root key") }) {
 					err = fmt.Errorf("the alarms of %s are %q", s.Node, s.Alarms)
@@ -163,7 +163,7 @@ func (d *drill) loseSettings(ctx context.Context) error {
 		return err
 	}
 	for _, cl := range d.nodes {
-		if err := cluster.Within(ctx, 30*time.Second, func() error {
+		if err := cluster.Retry(ctx, 30*time.Second, func() error {
 			s, err := cl.Status(ctx)
 			if err == nil && !slices.ContainsFunc(s.Alarms, func(a string) bool { return strings.Contains(a, "no token can be made") }) {
 				err = fmt.Errorf("the alarms of %s are %q", s.Node, s.Alarms)

@@ -47,7 +47,7 @@ func (d *drill) databases() {
 	d.Step("under load, dsvctl keys rotate n3 leaves no row under the old key", d.underLoad(d.rotateRows))
 
 	d.Step("everything is killed, and the nodes start without their data directories", func(ctx context.Context) error {
-		err := d.c.Off()
+		err := d.c.PowerOff()
 		for i := range d.c.Nodes() {
 			err = errors.Join(err, os.RemoveAll(d.c.DataDir(i)))
 		}
@@ -57,7 +57,7 @@ func (d *drill) databases() {
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("they have stopped cleanly, and keep their store ids", func(ctx context.Context) error {
 		err := d.healthy(ctx)
-		if strings.Contains(d.c.Node(3).SinceStart(), "takes a new store id") {
+		if strings.Contains(d.c.Node(3).OutputSinceStart(), "takes a new store id") {
 			return errors.New("n4 has taken a new one")
 		}
 		return err
@@ -67,7 +67,7 @@ func (d *drill) databases() {
 // statusSays waits for some words among the reasons or the warnings of n1.
 func (d *drill) statusSays(words string) action {
 	return func(ctx context.Context) error {
-		return cluster.Within(ctx, time.Minute, func() error {
+		return cluster.Retry(ctx, time.Minute, func() error {
 			status, err := d.nodes[0].Status(ctx)
 			if err != nil {
 				return err
@@ -98,13 +98,13 @@ func (d *drill) notReady(ctx context.Context, i int, reason string) error {
 }
 
 func (d *drill) rollBack(ctx context.Context) error {
-	changes := func() int { return strings.Count(d.c.Node(4).SinceStart(), "a member has a new data directory") }
+	changes := func() int { return strings.Count(d.c.Node(4).OutputSinceStart(), "a member has a new data directory") }
 	before := changes()
 	if err := d.servers[config.MySQL].Restore(ctx); err != nil {
 		return err
 	}
-	return cluster.Within(ctx, time.Minute, func() error {
-		if !d.c.Node(0).Said("has gone back in time") || changes() == before {
+	return cluster.Retry(ctx, time.Minute, func() error {
+		if !d.c.Node(0).HasPrinted("has gone back in time") || changes() == before {
 			return errors.New("n1 has not noticed, or n5 has seen no change of owners")
 		}
 		return nil
@@ -154,7 +154,7 @@ func (d *drill) damageRow(ctx context.Context) error {
 		return []store.Row{{Key: rows[i].Key, Value: []byte(garbage)}}
 	}
 	n2 := d.c.Node(1)
-	err := errors.Join(n2.Kill(), cluster.Within(ctx, time.Minute, func() error { return d.editRows(ctx, 1, damage) }), n2.Start())
+	err := errors.Join(n2.Kill(), cluster.Retry(ctx, time.Minute, func() error { return d.editRows(ctx, 1, damage) }), n2.Start())
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (d *drill) damageRow(ctx context.Context) error {
 }
 
 func (d *drill) awaitNoRow(ctx context.Context, i int, unwanted func(store.Row) bool) error {
-	return cluster.Within(ctx, time.Minute, func() error {
+	return cluster.Retry(ctx, time.Minute, func() error {
 		var found error
 		err := d.editRows(ctx, i, func(rows []store.Row) []store.Row {
 			if at := slices.IndexFunc(rows, unwanted); at >= 0 {

@@ -24,7 +24,7 @@ func (d *drill) failing() {
 		}
 		defer func() { err = errors.Join(err, d.disks[0].Thaw()) }()
 		began, wasReady := time.Now(), time.Duration(0)
-		err = cluster.Within(ctx, time.Minute, func() error {
+		err = cluster.Retry(ctx, time.Minute, func() error {
 			if err := d.create(ctx, d.nodes[1]); err != nil {
 				return err
 			}
@@ -52,7 +52,7 @@ func (d *drill) failing() {
 		if err := d.disks[0].Abort(); err != nil {
 			return err
 		}
-		return cluster.Within(ctx, 70*time.Second, func() error {
+		return cluster.Retry(ctx, 70*time.Second, func() error {
 			if err := d.create(ctx, d.nodes[1]); err != nil {
 				return err
 			}

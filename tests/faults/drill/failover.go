@@ -110,13 +110,13 @@ func (f *failoverDrill) strike(ctx context.Context, fault brokerFault) error {
 	if after, err := f.c.Kafka().Removals(); err != nil || after == before {
 		return errors.Join(err, errors.New("no broker has logged the fault"))
 	}
-	if err := cluster.Within(ctx, time.Minute, func() error { return f.othersMustRun(ctx) }); err != nil {
+	if err := cluster.Retry(ctx, time.Minute, func() error { return f.othersMustRun(ctx) }); err != nil {
 		return err
 	}
 	if err := fault.end(f, ctx); err != nil {
 		return err
 	}
-	if err := cluster.Within(ctx, 2*time.Minute, func() error { return f.allMayStop(ctx) }); err != nil {
+	if err := cluster.Retry(ctx, 2*time.Minute, func() error { return f.allMayStop(ctx) }); err != nil {
 		return err
 	}
 	summary, err := f.finish(load)
@@ -140,7 +140,7 @@ func (f *failoverDrill) withAdmin(ctx context.Context, use func(*kafka.Admin, ka
 		return err
 	}
 	defer admin.Close()
-	return cluster.Within(ctx, 2*time.Minute, func() error {
+	return cluster.Retry(ctx, 2*time.Minute, func() error {
 		roles, err := admin.Roles(ctx)
 		if err != nil {
 			return err

@@ -137,7 +137,7 @@ func (g *growth) killedImport(ctx context.Context) error {
 	running, kill := context.WithCancel(ctx)
 	ended := make(chan error)
 	go func() { ended <- g.do(running, importArgs()...) }()
-	err := cluster.Within(ctx, time.Minute, func() error {
+	err := cluster.Retry(ctx, time.Minute, func() error {
 		page, err := g.target.Namespaces(ctx, nil)
 		if len(page.Namespaces) < 4 {
 			return cmp.Or(err, errors.New("too little has come"))

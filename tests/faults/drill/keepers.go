@@ -24,7 +24,7 @@ func (d *drill) keepers() {
 		return d.healthy(ctx)
 	})
 	d.Step("every keeper and every node is killed at once, and started: the keepers are empty, the nodes sealed", func(ctx context.Context) error {
-		return errors.Join(d.c.Off(), d.sealed(ctx))
+		return errors.Join(d.c.PowerOff(), d.sealed(ctx))
 	})
 	d.unseal()
 	d.Step("every secret is read", d.readAll)

@@ -31,7 +31,7 @@ import (
 
 // drill is one of them, as it is played.
 type drill struct {
-	cluster.Play
+	cluster.Scenario
 	dir     string // for all that it makes
 	options cluster.Options
 	disks   []*disk.Volume
@@ -73,7 +73,7 @@ var drills = []struct {
 	{"settings", "the settings are damaged in the log, which is closed and made anew", (*drill).settings},
 	{"move", "the log moves to another Kafka, under writes and reads", (*drill).move},
 	{"backup", "everything is lost but the backups of three nodes and some keys", (*drill).backup},
-	{"refill", "a node fills an empty disk, and reads are timed beside it", (*drill).refill},
+	{"refill", "a node fills an empty disk, and reads are timed beside it", (*drill).repairEmptyDisk},
 	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
 	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},

@@ -23,7 +23,7 @@ import (
 // These two drills print figures for docs/design/performance.md. They need a quiet machine, so CI plays neither.
 
 // repairEmptyDisk: a node starts with an empty disk, while a program reads.
-func (d *drill) refill() {
+func (d *drill) repairEmptyDisk() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored in batches", func(ctx context.Context) error {
 		err := d.batches(ctx)

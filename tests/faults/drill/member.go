@@ -55,7 +55,7 @@ func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func
 		}
 		start := func(context.Context) error { return nil }
 		if fresh != "" {
-			arg, s, err := d.c.Newcomer(fresh)
+			arg, s, err := d.c.PlanNodeWithStart(fresh)
 			if err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func
 		}
 		d.Note("%d secrets written meanwhile", d.acknowledged()-before)
 		if old != "" {
-			err = d.c.Leave(old)
+			err = d.c.RemoveNode(old)
 		}
 		return errors.Join(err, d.c.WaitAll(ctx), d.connect())
 	}

@@ -36,7 +36,7 @@ func (d *drill) cut(ctx context.Context) error {
 		defer close(done)
 		_ = d.write(writing, 1<<30) // ends with an error, as everything ends
 	}()
-	if err := cluster.Within(ctx, time.Minute, func() error {
+	if err := cluster.Retry(ctx, time.Minute, func() error {
 		if n := d.acknowledged() - before; n < enough/2 {
 			return fmt.Errorf("only %d more secrets are acknowledged", n)
 		}
@@ -44,7 +44,7 @@ func (d *drill) cut(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	err := d.c.Off()
+	err := d.c.PowerOff()
 	stop()
 	<-done
 	d.Note("%d are acknowledged", d.acknowledged())
@@ -53,7 +53,7 @@ func (d *drill) cut(ctx context.Context) error {
 
 // sealed is a step: everything starts after it was off, and nothing is served.
 func (d *drill) sealed(ctx context.Context) error {
-	if err := d.c.On(ctx); err != nil {
+	if err := d.c.PowerOn(ctx); err != nil {
 		return err
 	}
 	return d.refused(dsv.CodeSealed)(ctx)
@@ -61,17 +61,17 @@ func (d *drill) sealed(ctx context.Context) error {
 
 // unseal are the steps of two of three custodians. Each has a key and nothing else.
 func (d *drill) unseal() {
-	for _, name := range twoPeople {
-		d.Step("dsvctl unseal "+name+".key", func(ctx context.Context) error { return d.person(ctx, name) })
+	for _, name := range twoCustodians {
+		d.Step("dsvctl unseal "+name+".key", func(ctx context.Context) error { return d.unsealAs(ctx, name) })
 	}
 	d.Step("all nodes open by themselves, give the keepers their shares, and are healthy", d.healthy)
 }
 
-var twoPeople = []string{"person-1", "person-3"}
+var twoCustodians = []string{"person-1", "person-3"}
 
 // unsealAs gives the shares of one custodian to all nodes.
-func (d *drill) person(ctx context.Context, name string) error {
-	return cluster.Within(ctx, 30*time.Second, func() error {
+func (d *drill) unsealAs(ctx context.Context, name string) error {
+	return cluster.Retry(ctx, 30*time.Second, func() error {
 		table, err := d.ctl(ctx, "unseal", d.c.Layout().CustodianKey(name))
 		d.Note("\n%s", bytes.TrimSpace(table))
 		return err
@@ -82,19 +82,19 @@ func (d *drill) person(ctx context.Context, name string) error {
 // lack.
 func (d *drill) unmounted() {
 	unmounted := func(i int) string { return d.c.DataDir(i) + ".disk" }
-	people := func(ctx context.Context) error {
-		return errors.Join(d.person(ctx, twoPeople[0]), d.person(ctx, twoPeople[1]))
+	unsealByTwo := func(ctx context.Context) error {
+		return errors.Join(d.unsealAs(ctx, twoCustodians[0]), d.unsealAs(ctx, twoCustodians[1]))
 	}
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	d.Step("everything is killed, and starts without the disks of n1, n2 and n3", func(ctx context.Context) error {
-		err := d.c.Off()
+		err := d.c.PowerOff()
 		for i := range 3 {
 			err = errors.Join(err, os.Rename(d.c.DataDir(i), unmounted(i)))
 		}
-		return errors.Join(err, d.c.On(ctx))
+		return errors.Join(err, d.c.PowerOn(ctx))
 	})
-	d.Step("two people open n4 and n5", people)
+	d.Step("two people open n4 and n5", unsealByTwo)
 	d.Step("for ten seconds, nothing can be written", func(ctx context.Context) error {
 		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
 			if err := d.create(ctx, d.clients[0]); err == nil {
@@ -104,7 +104,7 @@ func (d *drill) unmounted() {
 		return nil
 	})
 	d.Step("dsvctl status asks whether the disks are mounted", func(ctx context.Context) error {
-		return cluster.Within(ctx, 30*time.Second, func() error {
+		return cluster.Retry(ctx, 30*time.Second, func() error {
 			s, err := d.nodes[3].Status(ctx)
 			if err == nil && !strings.Contains(strings.Join(s.Why, "\n"), "empty disk on n1, n2, n3: is it mounted?") {
 				err = fmt.Errorf("it says %q", s.Why)
@@ -116,7 +116,7 @@ func (d *drill) unmounted() {
 		return errors.Join(os.Rename(d.c.DataDir(i), d.c.DataDir(i)+".hidden"), os.Rename(unmounted(i), d.c.DataDir(i)))
 	}
 	d.Step("the disks of n2 and n3 are mounted while they run, and they say so", func(ctx context.Context) error {
-		return errors.Join(mount(1), mount(2), cluster.Within(ctx, 30*time.Second, func() error {
+		return errors.Join(mount(1), mount(2), cluster.Retry(ctx, 30*time.Second, func() error {
 			if said := d.c.Node(1).Output() + d.c.Node(2).Output(); strings.Count(said, "mounted there too late") < 2 {
 				return errors.New("their logs do not say so")
 			}
@@ -129,10 +129,10 @@ func (d *drill) unmounted() {
 			_ = d.c.Node(i).Stop() // it cannot close a store that it no longer sees, and says so
 			err = errors.Join(err, d.c.Node(i).Start())
 		}
-		return errors.Join(err, people(ctx))
+		return errors.Join(err, unsealByTwo(ctx))
 	})
 	d.Step("all nodes have their shards", func(ctx context.Context) error {
-		return cluster.Within(ctx, time.Minute, func() error {
+		return cluster.Retry(ctx, time.Minute, func() error {
 			s, err := d.nodes[0].Status(ctx)
 			for _, m := range s.Members {
 				if !m.Whole {

@@ -56,7 +56,7 @@ func (d *drill) rotate() {
 		return errors.Join(d.c.Node(2).Kill(), os.Mkdir(part, 0o700), os.Rename(filepath.Join(d.c.DataDir(2), "store"), filepath.Join(part, "store")),
 			os.Remove(filepath.Join(d.c.DataDir(2), "root.check")), d.c.Node(2).Start())
 	}))
-	d.Step("everything is off, and on again", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.sealed(ctx)) })
+	d.Step("everything is off, and on again", func(ctx context.Context) error { return errors.Join(d.c.PowerOff(), d.sealed(ctx)) })
 	d.unseal()
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)
@@ -70,7 +70,7 @@ func (d *drill) newKey(i int, do func(context.Context) error) func(context.Conte
 		if err := errors.Join(err, d.healthy(ctx), do(ctx)); err != nil {
 			return err
 		}
-		return cluster.Within(ctx, time.Minute, func() error {
+		return cluster.Retry(ctx, time.Minute, func() error {
 			now, err := keeper.ReadCheck(file)
 			if left, _ := filepath.Glob(filepath.Join(d.c.DataDir(i), "retired*")); now.Value == old.Value || len(left) > 0 {
 				return fmt.Errorf("the key is the old one, or this is left: %q", left)

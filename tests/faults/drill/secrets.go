@@ -157,7 +157,7 @@ func (d *drill) readAll(ctx context.Context) error {
 // refused is a step: a write is refused with this code, and a reason.
 func (d *drill) refused(code dsv.Code) func(context.Context) error {
 	return func(ctx context.Context) error {
-		return cluster.Within(ctx, 30*time.Second, func() error {
+		return cluster.Retry(ctx, 30*time.Second, func() error {
 			soon, cancel := context.WithTimeout(ctx, 3*time.Second) // or the client tries on
 			defer cancel()
 			err := d.create(soon, d.clients[0])
@@ -176,7 +176,7 @@ func (d *drill) refused(code dsv.Code) func(context.Context) error {
 func (d *drill) healthy(ctx context.Context) error {
 	for _, cl := range d.nodes {
 		since := time.Now()
-		if err := cluster.Within(ctx, time.Minute+longer(), func() error {
+		if err := cluster.Retry(ctx, time.Minute+longer(), func() error {
 			s, err := cl.Status(ctx)
 			if err != nil {
 				return err

@@ -95,7 +95,7 @@ func (d *drill) moveStore(i int, driver string) action {
 
 // awaitMember waits until what another node says of node i is as wanted.
 func (d *drill) awaitMember(ctx context.Context, i int, wanted func(dsv.MemberStatus) bool) error {
-	return cluster.Within(ctx, 2*time.Minute, func() error {
+	return cluster.Retry(ctx, 2*time.Minute, func() error {
 		status, err := d.nodes[(i+1)%len(d.nodes)].Status(ctx)
 		if err != nil {
 			return err

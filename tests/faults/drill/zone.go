@@ -179,7 +179,7 @@ func (d *drill) retire(ctx context.Context) error {
 
 // forecast waits until status gives a zone the costs of the layout, and permits a rolling restart.
 func (z *zoneDrill) forecast(ctx context.Context, zone int) error {
-	return cluster.Within(ctx, 2*time.Minute, func() error {
+	return cluster.Retry(ctx, 2*time.Minute, func() error {
 		s, err := z.clients[0].Status(ctx)
 		if err != nil {
 			return err

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	loadRest     = 200 * time.Millisecond // between two requests of one worker
-	loadPatience = 10 * time.Second       // for one attempt
+	loadRest    = 200 * time.Millisecond // between two requests of one worker
+	loadTimeout = 10 * time.Second       // for one attempt
 )
 
 // steadyLoad has a reader and a writer for each client.
@@ -65,7 +65,7 @@ func (p *pauses) work(ctx context.Context, worker int, rest time.Duration, reque
 		if began.IsZero() {
 			began = time.Now()
 		}
-		attempt, cancel := context.WithTimeout(ctx, loadPatience)
+		attempt, cancel := context.WithTimeout(ctx, loadTimeout)
 		err := request(attempt, turn)
 		cancel()
 		p.record(worker, time.Since(began), err)
@@ -92,7 +92,7 @@ func (p *pauses) goOn(ctx context.Context) error {
 	p.mu.Lock()
 	clear(p.done)
 	p.mu.Unlock()
-	return cluster.Within(ctx, 2*time.Minute, func() error {
+	return cluster.Retry(ctx, 2*time.Minute, func() error {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if slices.Min(p.done) < 10 {

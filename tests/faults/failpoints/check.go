@@ -24,18 +24,18 @@ func (s *stage) check(ctx context.Context) error {
 	for _, w := range s.ledger.Writes() {
 		switch answer := statusOf(w); {
 		case answer == "500" && !s.no500:
-			w.Fate = ledger.Unanswered
+			w.Result = ledger.Unanswered
 		case answer != "2xx" && answer != "none" && answer != "503" && answer != "504":
-			w.Fate = ledger.Unexpected
+			w.Result = ledger.Unexpected
 		}
 		strict.Add(w)
 	}
-	report, err := ledger.Check(ctx, &strict, s.at, ledger.Options{Patience: *patience, Shards: true})
+	report, err := ledger.Check(ctx, &strict, s.at, ledger.Options{Timeout: *patience, Shards: true})
 	if err != nil {
 		return err
 	}
 	for _, w := range report.Writes {
-		if statusOf(w) == "504" && w.Fate == ledger.Refused && w.Outcome.State != dsv.Expired {
+		if statusOf(w) == "504" && w.Result == ledger.Refused && w.Outcome.State != dsv.Expired {
 			return fmt.Errorf("a put has neither been committed nor expired: %+v", w.Outcome)
 		}
 	}
@@ -45,12 +45,12 @@ func (s *stage) check(ctx context.Context) error {
 
 // whole returns nil if all nodes are at rest with the same digests, and have so many shards, unless that is -1.
 func (s *stage) whole(ctx context.Context, shards int64) error {
-	all, err := cluster.Whole(ctx, s.at)
+	all, err := cluster.CheckInSync(ctx, s.at)
 	if err != nil {
 		return err
 	}
 	for _, st := range all {
-		if own := cluster.Own(st); shards >= 0 && own.Shards != shards {
+		if own := cluster.SelfStatus(st); shards >= 0 && own.Shards != shards {
 			return fmt.Errorf("%s has %d shards of %d versions", st.Node, own.Shards, shards)
 		}
 		for p, at := range st.Partitions {

@@ -231,7 +231,7 @@ func (j *job) supervise(i int) {
 		}
 		if _, may := j.mayEnd.Load(id); may {
 			time.Sleep(time.Second)
-		} else if !cause.MatchString(node.SinceStart()) {
+		} else if !cause.MatchString(node.OutputSinceStart()) {
 			j.must(fmt.Errorf("%s has ended by itself:\n%s", id, node.Output()))
 		}
 		j.must(node.Start())
@@ -289,7 +289,7 @@ func (j *job) restart(i int, meanwhile func()) {
 // blackout kills everything. Then it starts again, and two people open the nodes.
 func (j *job) blackout() {
 	j.stop()
-	j.must(j.Off(), j.On(j.ctx))
+	j.must(j.PowerOff(), j.PowerOn(j.ctx))
 	for i := range j.Nodes() {
 		j.supervise(i)
 	}

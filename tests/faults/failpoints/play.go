@@ -97,7 +97,7 @@ func (s *stage) play(ctx context.Context, t trial) (err error) {
 }
 
 // within asks again and again until f has nothing to say.
-func within(ctx context.Context, f func() error) error { return cluster.Within(ctx, *patience, f) }
+func within(ctx context.Context, f func() error) error { return cluster.Retry(ctx, *patience, f) }
 
 // arm arms a point of one node.
 func (s *stage) arm(t trial, node int, point hook.Point, action string) error {
@@ -113,7 +113,7 @@ func (s *stage) arm(t trial, node int, point hook.Point, action string) error {
 // said returns a question: has a node printed this line?
 func (s *stage) said(node int, verb, name string) func() error {
 	return func() error {
-		if !s.Node(node).Said(verb + " " + name + "\n") {
+		if !s.Node(node).HasPrinted(verb + " " + name + "\n") {
 			return fmt.Errorf("%s has never said %q", s.NodeID(node), verb+" "+name)
 		}
 		return nil
@@ -141,7 +141,7 @@ func (s *stage) tell(ctx context.Context, t trial, victim int) (err error) {
 	for try := 0; err == nil && try < 10; try++ {
 		if s.write(ctx, 0) != nil && t.story == missed { // it may have left no hole
 			err = s.arm(t, victim, hook.BeforeStore, "drop")
-		} else if cluster.Within(ctx, 2*time.Second, s.armed[len(s.armed)-1]) == nil {
+		} else if cluster.Retry(ctx, 2*time.Second, s.armed[len(s.armed)-1]) == nil {
 			break
 		}
 	}
@@ -157,7 +157,7 @@ func (s *stage) writeInGroups(ctx context.Context) {
 			burst.Go(func() { _ = s.put(ctx, s.at[0]) })
 		}
 		burst.Wait()
-		if cluster.Within(ctx, time.Second/2, hit) == nil {
+		if cluster.Retry(ctx, time.Second/2, hit) == nil {
 			return
 		}
 	}

@@ -69,7 +69,7 @@ func (j *job) lateWrites() {
 // members puts n6 in the place of n1.
 func (j *job) members(commands ...string) {
 	j.begin()
-	fresh, err := j.Admit("n6")
+	fresh, err := j.PlanNode("n6")
 	j.must(err)
 	j.mayEnd.Store("n1", nil)
 	j.mayEnd.Store("n6", nil) // it is started before the command says so
@@ -78,7 +78,7 @@ func (j *job) members(commands ...string) {
 		j.sign(strings.Fields("member " + strings.Replace(c, "NEW", fresh, 1))...)
 	}
 	j.stop("n1", "writer")
-	j.must(j.Leave("n1"), j.connect())
+	j.must(j.RemoveNode("n1"), j.connect())
 	j.healthy()
 }
 
@@ -280,7 +280,7 @@ func (j *job) authority() {
 	j.stop()
 	j.healthy()
 	old, err := os.ReadFile(j.Layout().CACert())
-	j.must(err, j.Off())
+	j.must(err, j.PowerOff())
 	for _, c := range [][2]string{{"authority add", "has two authorities already"}, {"renew", ""}, {"authority drop", "has one authority"}} {
 		j.until(func() error {
 			out, err := j.try(j.Ctl(j.ctx, append(strings.Fields("certs "+c[0]), "--dir", j.Layout().Dir)...))

@@ -29,7 +29,7 @@ func must(t *testing.T, err error) {
 
 func eventually(t *testing.T, check func() error) {
 	t.Helper()
-	must(t, cluster.Within(t.Context(), time.Minute, check))
+	must(t, cluster.Retry(t.Context(), time.Minute, check))
 }
 
 // world is a cluster of three nodes, and an HTTP client.
@@ -87,7 +87,7 @@ func withMetrics(t *testing.T, p *cluster.Process) string {
 	must(t, err)
 	address := fmt.Sprint("127.0.0.1:", ports[0])
 	must(t, p.Stop())
-	p.With("--metrics-listen", address)
+	p.AddArgs("--metrics-listen", address)
 	must(t, p.Start())
 	return "http://" + address
 }

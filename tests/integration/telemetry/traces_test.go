@@ -171,7 +171,7 @@ func TestTraces(t *testing.T) {
 		c.refuses.Store(!c.refuses.Load())
 		eventually(t, func() error {
 			w.expect(t, 200, "GET", secret, "")
-			if !w.Node(0).Said(line) {
+			if !w.Node(0).HasPrinted(line) {
 				return fmt.Errorf("n1 has not logged %q", line)
 			}
 			return nil

@@ -41,7 +41,7 @@ func (b *balancer) caller(t *testing.T, reuse bool) *caller {
 	t.Cleanup(transport.CloseIdleConnections)
 	token := strings.TrimSpace(readFile(t, b.cluster.Layout().Token()))
 	return &caller{
-		client: &http.Client{Transport: transport, Timeout: patience},
+		client: &http.Client{Transport: transport, Timeout: waitTimeout},
 		url:    b.url(),
 		header: http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/octet-stream"}},
 	}

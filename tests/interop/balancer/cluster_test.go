@@ -15,8 +15,8 @@ import (
 
 const (
 	// sharedName is the name of the balancers. The nodes' first certificates have only 127.0.0.1.
-	sharedName = "localhost"
-	patience   = 2 * time.Minute
+	sharedName  = "localhost"
+	waitTimeout = 2 * time.Minute
 )
 
 // startCluster starts five nodes whose certificates have the balancer's name.
@@ -68,7 +68,7 @@ func ctl(t *testing.T, c *cluster.Cluster, args ...string) {
 
 func eventually(t *testing.T, try func() error) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	tick := time.Tick(100 * time.Millisecond)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {

@@ -82,7 +82,7 @@ func (d stall) Read([]byte) (int, error) {
 }
 
 func awaitMayStop(t *testing.T, c *cluster.Cluster, node int) {
-	ctl(t, c, "nodes", "may-stop", string(c.NodeID(node)), "--wait", patience.String())
+	ctl(t, c, "nodes", "may-stop", string(c.NodeID(node)), "--wait", waitTimeout.String())
 }
 
 // TestRollingRestart follows docs/operate/restart.md. Slow uploads are under way whenever a node fails its probe.

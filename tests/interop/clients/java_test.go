@@ -30,7 +30,7 @@ func (l loginSite) spring(t *testing.T) {
 	app.call(t, "GET", "secret/data/otherapp", "").want(t, "status=403")
 
 	args := java("spring", "Application")
-	cmd := app.commandWithin(t, reading+patience, args[0], args[1:]...)
+	cmd := app.commandWithin(t, reading+waitTimeout, args[0], args[1:]...)
 	cmd.Dir = t.TempDir()
 	cmd.Env = append(cmd.Env, fmt.Sprint("READ_SECONDS=", reading.Seconds()))
 	writeFile(t, cmd.Dir, "application.yaml", examples(t, "reference/vault-clients.md#Spring", "yaml")[0])

@@ -21,7 +21,7 @@ import (
 var tools = os.Getenv("DSV_TEST_CLIENTS")
 
 // waitTimeout is how long anything may take on a busy machine.
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 // server is DSV or OpenBao, as a client knows it.
 type server struct {
@@ -78,7 +78,7 @@ func (s server) with(token string) server {
 
 // command prepares a client. It inherits no address and no token from the user who runs the tests.
 func (s server) command(t *testing.T, name string, args ...string) *exec.Cmd {
-	return s.commandWithin(t, patience, name, args...)
+	return s.commandWithin(t, waitTimeout, name, args...)
 }
 
 func (s server) commandWithin(t *testing.T, limit time.Duration, name string, args ...string) *exec.Cmd {
@@ -126,7 +126,7 @@ func background(t *testing.T, cmd *exec.Cmd) string {
 // await waits until try returns nil.
 func await(t *testing.T, try func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience / 2); ; time.Sleep(100 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout / 2); ; time.Sleep(100 * time.Millisecond) {
 		err := try()
 		if err == nil {
 			return

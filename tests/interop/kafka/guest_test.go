@@ -49,7 +49,7 @@ func TestGuest(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	dir := t.TempDir()
-	authority(t, dir)
+	writeCA(t, dir)
 	k, err := kafka.Start(ctx, kafka.Options{Dir: filepath.Join(dir, "kafka"), TLSDir: dir, Heap: "256m", Java: []string{"-XX:TieredStopAtLevel=1"}, Users: map[string]string{"dsv": password}})
 	if err != nil {
 		t.Fatal(err)
@@ -358,7 +358,7 @@ func file(t *testing.T, dir, name, text string) string {
 
 // writeCA writes into dir what a company's Kafka has: ca.crt, tls.crt and tls.key of the
 // brokers, and dsv.crt and dsv.key for us. None has a SPIFFE ID.
-func authority(t *testing.T, dir string) {
+func writeCA(t *testing.T, dir string) {
 	t.Helper()
 	ca := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "Corp CA"}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	var caKey *ecdsa.PrivateKey

@@ -52,7 +52,7 @@ func (s *service) serveToken(w http.ResponseWriter, r *http.Request) {
 
 func startService(ctx context.Context, t *testing.T) *service {
 	dir := t.TempDir()
-	authority(t, dir)
+	writeCA(t, dir)
 	s := &service{provider: issuer.Start(t)}
 	s.provider.Mux.HandleFunc("POST /kafka-token", s.serveToken)
 	keys := "file://" + file(t, dir, "jwks.json", s.provider.JWKS())

@@ -39,7 +39,7 @@ func TestLogins(t *testing.T) {
 	t.Setenv("DSV_TEST_CONSOLE", c.Endpoint(0))
 	t.Setenv("DSV_TEST_CALLBACK_PORT", fmt.Sprint(ports[1]))
 	ca := startKeycloak(t, ports[0])
-	must(t, cluster.Within(t.Context(), 10*time.Minute, func() error {
+	must(t, cluster.Retry(t.Context(), 10*time.Minute, func() error {
 		_, err := oidc.Discover(t.Context(), oidc.Config{URL: issuer, CAFile: ca})
 		return err
 	}))

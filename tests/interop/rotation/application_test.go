@@ -83,7 +83,7 @@ func (a *application) note(line string) {
 func (a *application) catchUp() {
 	a.t.Helper()
 	published := a.credential(0).Password
-	a.must(cluster.Within(a.ctx, patience, func() error {
+	a.must(cluster.Retry(a.ctx, waitTimeout, func() error {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.failures != nil {

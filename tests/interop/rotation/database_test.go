@@ -72,7 +72,7 @@ func (d *database) file(name string, addresses ...string) string {
 func (d *database) setUp(file string, flags ...string) (statements string) {
 	d.t.Helper()
 	statements = d.rotate(0, "run these statements", append([]string{"init", file}, flags...)...).stdout.String()
-	d.must(d.server.Administer(d.ctx, statements))
+	d.must(d.server.ExecAsAdmin(d.ctx, statements))
 	d.rotate(0, d.secret.String(), file)
 	return statements
 }

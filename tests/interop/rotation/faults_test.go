@@ -16,7 +16,7 @@ import (
 func TestNoLoginFails(t *testing.T) {
 	withOwnCluster := func(t testing.TB) *site { return siteOn(t, ownCluster(t, ""), workerVerbs) }
 	eachServer(t, withOwnCluster, func(t *testing.T, d *database) {
-		d.keys = "timeout: " + patience.String() // A worker that wakes must not give up by itself.
+		d.keys = "timeout: " + waitTimeout.String() // A worker that wakes must not give up by itself.
 		file := d.file("rotate.yaml")
 		d.setUp(file)
 		run := &faultRun{application: startApplication(d), file: file}
@@ -110,7 +110,7 @@ func (f *faultRun) passes(flags ...[]string) {
 	})
 	if err := errors.Join(errs...); err != nil { // As a timer would, since the cluster may refuse a write just now.
 		f.t.Log(err)
-		f.must(cluster.Within(f.ctx, patience, func() error { return f.dsvctl(f.token, "rotate", f.file).run() }))
+		f.must(cluster.Retry(f.ctx, waitTimeout, func() error { return f.dsvctl(f.token, "rotate", f.file).run() }))
 	}
 	f.catchUp()
 }

@@ -105,7 +105,7 @@ func mySQLGetsPasswords(d *database) {
 		d.admin("INSTALL SONAME 'simple_password_check';")
 		defer d.admin("UNINSTALL SONAME 'simple_password_check';")
 		file := d.file("rotate.yaml")
-		if d.server.Administer(d.ctx, d.rotate(0, "run these statements", "init", file).stdout.String()) == nil {
+		if d.server.ExecAsAdmin(d.ctx, d.rotate(0, "run these statements", "init", file).stdout.String()) == nil {
 			d.t.Fatal("the server takes hashes")
 		}
 		d.rotate(6, "set send_password", file)
@@ -120,12 +120,12 @@ func readOnlyFirst(d *database) {
 	d.start()
 	former := d.server.NewCopy(d.t)
 	password := d.begin()
-	d.keys = "timeout: " + patience.String()
+	d.keys = "timeout: " + waitTimeout.String()
 	file := d.file("rotate.yaml", former.Config.Addresses[0], d.server.Config.Addresses[0])
 	worker := d.dsvctl(d.token, "rotate", file)
 	d.must(worker.Start())
 	next := target.Credential{Username: d.users[1], Password: password}
-	d.must(cluster.Within(d.ctx, patience, func() error { return d.login(next) }))
+	d.must(cluster.Retry(d.ctx, waitTimeout, func() error { return d.login(next) }))
 	former.Kill()
 	d.must(worker.Wait())
 	d.rotate(0, "a former primary", file, "--now")

@@ -69,7 +69,7 @@ func workerOn(s *site) *worker {
 	w := &worker{site: s, accounts: &accounts{passwords: map[string]string{}}, api: s.clientOf(s.token)}
 	w.entry = rotate.Entry{
 		Secret: s.secret, Record: s.record, Target: w.accounts,
-		Every: time.Hour, Wait: time.Hour, Grace: time.Hour, Timeout: patience, PasswordFormat: rotate.PasswordFormat{Length: 32},
+		Every: time.Hour, Wait: time.Hour, Grace: time.Hour, Timeout: waitTimeout, PasswordFormat: rotate.PasswordFormat{Length: 32},
 	}
 	return w
 }
@@ -150,7 +150,7 @@ func (w *worker) together(count int) {
 
 func (w *worker) through(serve func(http.ResponseWriter, *http.Request, http.Handler)) *client.Client {
 	server, ca := w.proxy(0, serve)
-	return w.connect(client.Config{Token: w.token, CAFile: ca, Endpoints: []string{server.URL}, Timeout: patience, AttemptTimeout: patience})
+	return w.connect(client.Config{Token: w.token, CAFile: ca, Endpoints: []string{server.URL}, Timeout: waitTimeout, AttemptTimeout: waitTimeout})
 }
 
 func TestRacingWorkersRotateOnce(t *testing.T) {

@@ -101,17 +101,17 @@ func postgresFailover(d *database) {
 	d.start()
 	standby := d.server.NewStandby(d.t)
 	old := d.server.Config.Addresses[0]
-	d.keys = "timeout: " + patience.String()
+	d.keys = "timeout: " + waitTimeout.String()
 	file := d.file("rotate.yaml", standby.Config.Addresses[0], old)
 	d.rotate(0, "rotated", file, "--now")
 
-	d.must(standby.Administer(d.ctx, `SELECT pg_wal_replay_pause();
+	d.must(standby.ExecAsAdmin(d.ctx, `SELECT pg_wal_replay_pause();
 		DO $$ BEGIN WHILE pg_get_wal_replay_pause_state() <> 'paused' LOOP PERFORM pg_sleep(0.02); END LOOP; END $$;`))
 	d.rotate(0, "rotated", d.file("alone.yaml"), "--now")
 	if said := d.rotate(6, "a replica lags", file).said(); strings.Contains(said, "needs setup") {
 		d.t.Errorf("a lag asks for an administrator:\n%s", said)
 	}
-	d.must(standby.Administer(d.ctx, "SELECT pg_wal_replay_resume();"))
+	d.must(standby.ExecAsAdmin(d.ctx, "SELECT pg_wal_replay_resume();"))
 	d.begin()
 	d.rotate(0, "rotated", file)
 

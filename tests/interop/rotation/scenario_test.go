@@ -35,7 +35,7 @@ func (d *database) named(text string) string {
 
 func (d *database) admin(statements string) {
 	d.t.Helper()
-	d.must(d.server.Administer(d.ctx, d.named(statements)+"\n"))
+	d.must(d.server.ExecAsAdmin(d.ctx, d.named(statements)+"\n"))
 }
 
 // app runs statements as the published user.

@@ -143,7 +143,7 @@ func existingUser(t *testing.T, d *database) {
 	}
 	today := target.Credential{Username: "cache", Password: "today"}
 	d.users = []string{today.Username}
-	d.must(d.server.Administer(d.ctx, "ACL SETUSER cache on >today\n"))
+	d.must(d.server.ExecAsAdmin(d.ctx, "ACL SETUSER cache on >today\n"))
 	file := d.file("rotate.yaml")
 	d.setUp(file)
 	d.must(d.login(today))
@@ -170,20 +170,20 @@ func sharedRole(t *testing.T, d *database) {
 	}
 	file := d.file("rotate.yaml")
 	d.setUp(file)
-	d.must(d.server.Administer(d.ctx, grant))
+	d.must(d.server.ExecAsAdmin(d.ctx, grant))
 	as(d.credential(0), "CREATE TABLE "+table+" (n int)")
 	d.rotate(0, "rotated", file, "--now")
 	as(d.credential(0), "DROP TABLE "+table)
 
-	d.must(d.server.Administer(d.ctx, leave))
+	d.must(d.server.ExecAsAdmin(d.ctx, leave))
 	_, advice, _ := strings.Cut(d.rotate(6, "app_b does not act", "init", file).said(), "administrator run: ")
-	d.must(d.server.Administer(d.ctx, advice))
+	d.must(d.server.ExecAsAdmin(d.ctx, advice))
 	d.rotate(0, "ready", "init", file)
 }
 
 func TestMariaDBWithAnotherPlugin(t *testing.T) {
 	d := &database{server: servers.NewTarget(t, "mariadb"), site: newSite(t), kind: "mariadb", users: []string{"a", "b"}, role: "app"}
-	d.must(d.server.Administer(d.ctx, `INSTALL SONAME 'auth_ed25519'; CREATE ROLE app;
+	d.must(d.server.ExecAsAdmin(d.ctx, `INSTALL SONAME 'auth_ed25519'; CREATE ROLE app;
 		CREATE USER a IDENTIFIED VIA ed25519 USING PASSWORD('first'), b IDENTIFIED VIA ed25519 USING PASSWORD('second');
 		GRANT app TO a, b; SET DEFAULT ROLE app FOR a; SET DEFAULT ROLE app FOR b;`))
 	d.put(d.secret, `{"username": "a", "password": "first"}`)

@@ -28,7 +28,7 @@ import (
 )
 
 // waitTimeout is how long a step may take on a busy machine.
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
 // workerVerbs are those that the guide gives a worker.
 var workerVerbs = []string{"read", "create", "update", "history", "audit"}

@@ -77,7 +77,7 @@ func startProvider() (*issuer.Issuer, error) {
 		return nil, err
 	}
 	provider := issuer.Serve(listener)
-	provider.ServePerson(issuer.Claims{"sub": "1", "email": "bea@example.com", "email_verified": true, "groups": []string{"developers"}})
+	provider.ServeUser(issuer.Claims{"sub": "1", "email": "bea@example.com", "email_verified": true, "groups": []string{"developers"}})
 	provider.Mux.HandleFunc("/cors/", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
 		http.StripPrefix("/cors", provider.Mux).ServeHTTP(w, r)

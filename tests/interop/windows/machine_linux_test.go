@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // startCluster runs dsvnode dev on Linux until the test ends, and returns its variables with paths of Windows.
 func startCluster(t *testing.T) (vars map[string]string, stop func()) {
@@ -76,7 +76,7 @@ func newMachine(t *testing.T) *machine {
 }
 
 func (m *machine) command(args ...string) *exec.Cmd {
-	ctx, cancel := context.WithTimeout(m.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(m.Context(), 2*waitTimeout)
 	m.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "wine", args...)
 	cmd.Dir = m.dir
@@ -130,7 +130,7 @@ func (m *machine) private(path, text string) {
 
 func (m *machine) eventually(what string, holds func() bool) {
 	m.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !holds(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			m.Fatalf("waited in vain until %s", what)
 		}
@@ -178,7 +178,7 @@ func (m *machine) launch(cmd *exec.Cmd, screen, output *os.File) *process {
 // await reads until the output matches, and returns the last group of the match.
 func (p *process) await(pattern string) string {
 	p.t.Helper()
-	check(p.t, p.screen.SetReadDeadline(time.Now().Add(patience)))
+	check(p.t, p.screen.SetReadDeadline(time.Now().Add(waitTimeout)))
 	wanted := regexp.MustCompile(pattern)
 	for !wanted.Match(p.shown) {
 		more := make([]byte, 4096)

@@ -218,7 +218,7 @@ func editorAndShell(m *machine) {
 
 func login(m *machine) {
 	provider := issuer.Start(m.T)
-	provider.ServePerson(issuer.Claims{"sub": "developer"})
+	provider.ServeUser(issuer.Claims{"sub": "developer"})
 	m.write("issuer.pem", provider.CA)
 	m.dsvctl(0, "", "role create app --rule app=read")
 	m.dsvctl(0, "", "issuer create sso --ca-file issuer.pem --url "+provider.URL)

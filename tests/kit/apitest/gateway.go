@@ -103,7 +103,7 @@ func (c *Gateway) FailWith(f func(op string) error) {
 }
 
 // SetStatus sets what Status returns.
-func (c *Gateway) SetState(s dsv.Status) {
+func (c *Gateway) SetStatus(s dsv.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.state = s

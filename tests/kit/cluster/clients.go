@@ -33,11 +33,11 @@ func (c *Cluster) Issue(ctx context.Context, cl *client.Client, r auth.TokenRequ
 	if err != nil {
 		return t, err
 	}
-	return t, c.Administer(ctx, cl, s)
+	return t, c.PutAdminSetting(ctx, cl, s)
 }
 
 // PutAdminSetting signs a setting with the admin token and sends it through a client.
-func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.Setting) error {
+func (c *Cluster) PutAdminSetting(ctx context.Context, cl *client.Client, s *metapb.Setting) error {
 	text, err := os.ReadFile(c.lay.AdminToken())
 	if err != nil {
 		return err
@@ -68,8 +68,8 @@ func (c *Cluster) Client(nodes ...int) (*client.Client, error) {
 
 // LongTimeoutClient is Client with a timeout that outlasts a busy machine, on which a node refuses writes whenever its
 // broker stalls.
-func (c *Cluster) PatientClient(nodes ...int) (*client.Client, error) {
-	return c.client(long.Patience, nodes)
+func (c *Cluster) LongTimeoutClient(nodes ...int) (*client.Client, error) {
+	return c.client(long.Timeout, nodes)
 }
 
 func (c *Cluster) client(timeout time.Duration, nodes []int) (*client.Client, error) {

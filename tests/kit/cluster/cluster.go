@@ -71,17 +71,17 @@ type Options struct {
 
 // Cluster is a running cluster of real processes.
 type Cluster struct {
-	told     string // what dsvctl init or restore has printed
-	opt      Options
-	lay      setup.Layout
-	topo     setup.Topology
-	kafka    *kafka.Cluster
-	broker   *Process
-	brokerAt string    // where it listens
-	proxy    *logProxy // nil without Options.CuttableLog
-	nodes    []*Process
-	keepers  []*Process
-	roots    *tls.Config
+	initOutput string // what dsvctl init or restore has printed
+	opt        Options
+	lay        setup.Layout
+	topo       setup.Topology
+	kafka      *kafka.Cluster
+	broker     *Process
+	brokerAt   string    // where it listens
+	proxy      *logProxy // nil without Options.CuttableLog
+	nodes      []*Process
+	keepers    []*Process
+	roots      *tls.Config
 }
 
 // Start makes a new cluster and returns when every node serves.
@@ -185,7 +185,7 @@ func (c *Cluster) start(ctx context.Context) error {
 // carryBackups puts the backups where the nodes look for them.
 func (c *Cluster) carryBackups(ctx context.Context) error {
 	for i, n := range c.topo.Nodes {
-		if _, line, ok := strings.Cut(c.told, fmt.Sprintf("   %s  dsvctl ", n.ID)); ok { // as dsvctl restore has printed it
+		if _, line, ok := strings.Cut(c.initOutput, fmt.Sprintf("   %s  dsvctl ", n.ID)); ok { // as dsvctl restore has printed it
 			line, _, _ = strings.Cut(line, " DATA_DIR")
 			if out, err := c.run(ctx, append(strings.Fields(line), c.DataDir(i))); err != nil {
 				return fmt.Errorf("dsvctl backup get: %w\n%s", err, out)
@@ -196,12 +196,12 @@ func (c *Cluster) carryBackups(ctx context.Context) error {
 }
 
 // InitOutput returns what dsvctl init or dsvctl restore has printed.
-func (c *Cluster) InitOutput() string { return c.told }
+func (c *Cluster) InitOutput() string { return c.initOutput }
 
 // PrintedArgs returns the arguments of the line "dsvctl COMMAND …" that dsvctl restore has printed, with placeholder
 // replaced by value.
-func (c *Cluster) Printed(command, placeholder, value string) []string {
-	_, rest, _ := strings.Cut(c.told, "\n   dsvctl "+command)
+func (c *Cluster) PrintedArgs(command, placeholder, value string) []string {
+	_, rest, _ := strings.Cut(c.initOutput, "\n   dsvctl "+command)
 	rest, _, _ = strings.Cut(rest, "\n")
 	return strings.Fields(command + strings.Replace(rest, placeholder, value, 1))
 }
@@ -216,7 +216,7 @@ func (c *Cluster) startAll() error {
 }
 
 // PowerOff kills all processes at the same moment, as a power cut does.
-func (c *Cluster) Off() error {
+func (c *Cluster) PowerOff() error {
 	errs := make([]error, len(c.keepers)+len(c.nodes)+1)
 	var wg sync.WaitGroup
 	wg.Go(func() { errs[0] = c.StopLog() })
@@ -229,7 +229,7 @@ func (c *Cluster) Off() error {
 
 // PowerOn undoes PowerOff: it starts the log, the keepers and the nodes. It does not wait for the nodes, which may need
 // custodians to unseal them.
-func (c *Cluster) On(ctx context.Context) error {
+func (c *Cluster) PowerOn(ctx context.Context) error {
 	if err := c.StartLog(ctx); err != nil {
 		return err
 	}
@@ -306,7 +306,7 @@ func (c *Cluster) plan() error {
 			port := base + 10*(i+1) + 1
 			c.topo.Log.Brokers = append(c.topo.Log.Brokers, at(fmt.Sprint("b", i+1), port))
 			if front := c.frontOf("broker"); front != nil {
-				if err := front("broker", loopback(port), loopback(kafka.Hidden(port))); err != nil {
+				if err := front("broker", loopback(port), loopback(kafka.PortBehindProxy(port))); err != nil {
 					return err
 				}
 			}
@@ -360,7 +360,7 @@ func until(ctx context.Context, p *Process, f func() error) error {
 			return fmt.Errorf("%s: %w (last: %w)\n%s", p.name, ctx.Err(), err, p.Output())
 		case <-p.Exited():
 			return fmt.Errorf("%s has ended\n%s", p.name, p.Output())
-		case <-again(began):
+		case <-nextAttempt(began):
 		}
 	}
 }

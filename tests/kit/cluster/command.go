@@ -39,7 +39,7 @@ func (c *Cluster) init(ctx context.Context, verb string, args ...string) error {
 	if err != nil {
 		return fmt.Errorf("dsvctl %s: %w\n%s", verb, err, out)
 	}
-	c.told += string(out)
+	c.initOutput += string(out)
 	return nil
 }
 

@@ -23,7 +23,7 @@ func (c *Cluster) Trust(ctx context.Context, i dsv.Issuer, subject string, ttl t
 		if err != nil {
 			return err
 		}
-		return c.Administer(ctx, gateway, s)
+		return c.PutAdminSetting(ctx, gateway, s)
 	}
 	if err := set(auth.IssuerSetting(i)); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (c *Cluster) Trust(ctx context.Context, i dsv.Issuer, subject string, ttl t
 		Claims: map[string][]string{"sub": {subject}}, TTLSeconds: int64(ttl.Seconds()),
 	}))
 	for node := 0; node < c.Nodes() && err == nil; node++ {
-		err = Within(ctx, time.Minute, func() error { return c.hasBinding(ctx, node, i.Name) })
+		err = Retry(ctx, time.Minute, func() error { return c.hasBinding(ctx, node, i.Name) })
 	}
 	return err
 }

@@ -13,11 +13,11 @@ import (
 )
 
 // PlanNodeWithStart is PlanNode, and also returns a function that starts the node as soon as it has its files.
-func (c *Cluster) Newcomer(id dsv.NodeID) (argument string, start func(context.Context) error, err error) {
-	argument, err = c.Admit(id)
+func (c *Cluster) PlanNodeWithStart(id dsv.NodeID) (argument string, start func(context.Context) error, err error) {
+	argument, err = c.PlanNode(id)
 	p := c.nodes[len(c.nodes)-1]
 	return argument, func(ctx context.Context) error {
-		if err := Within(ctx, time.Minute, func() error { _, err := os.Stat(c.lay.NodeConfig(id)); return err }); err != nil {
+		if err := Retry(ctx, time.Minute, func() error { _, err := os.Stat(c.lay.NodeConfig(id)); return err }); err != nil {
 			return err
 		}
 		return p.Start()
@@ -26,7 +26,7 @@ func (c *Cluster) Newcomer(id dsv.NodeID) (argument string, start func(context.C
 
 // PlanNode reserves ports for a new node on this machine, and returns the argument that describes it to `dsvctl
 // member`. It is the cluster's last node from now on. The caller starts it.
-func (c *Cluster) Admit(id dsv.NodeID) (argument string, err error) {
+func (c *Cluster) PlanNode(id dsv.NodeID) (argument string, err error) {
 	port, err := freeBlock(3)
 	if err != nil {
 		return "", err
@@ -37,7 +37,7 @@ func (c *Cluster) Admit(id dsv.NodeID) (argument string, err error) {
 }
 
 // RemoveNode kills the process of a node that is no longer a member, and forgets it.
-func (c *Cluster) Leave(id dsv.NodeID) error {
+func (c *Cluster) RemoveNode(id dsv.NodeID) error {
 	i := c.IndexOf(id)
 	err := c.nodes[i].Kill()
 	c.topo.Nodes, c.nodes = slices.Delete(slices.Clone(c.topo.Nodes), i, i+1), slices.Delete(slices.Clone(c.nodes), i, i+1)

@@ -67,7 +67,7 @@ func (p *Process) Start() error {
 func (p *Process) Use(bin string) { p.path = filepath.Join(bin, "dsvnode") }
 
 // AddArgs adds arguments for later starts.
-func (p *Process) With(args ...string) { p.args = append(p.args, args...) }
+func (p *Process) AddArgs(args ...string) { p.args = append(p.args, args...) }
 
 // Setenv sets a variable for later starts.
 func (p *Process) Setenv(name, value string) { p.env = append(p.env, name+"="+value) }
@@ -106,7 +106,7 @@ func (p *Process) Pause() error {
 	}
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for pid := p.PID(); !stands(pid); {
+	for pid := p.PID(); !isStopped(pid); {
 		select {
 		case <-done:
 			return nil
@@ -117,7 +117,7 @@ func (p *Process) Pause() error {
 }
 
 // isStopped reports whether no thread of a process can run.
-func stands(pid int) bool {
+func isStopped(pid int) bool {
 	tasks, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", "stat"))
 	if err != nil {
 		return false
@@ -170,13 +170,13 @@ func (p *Process) Exited() <-chan struct{} {
 }
 
 // HasPrinted reports whether the process has ever printed these words.
-func (p *Process) Said(words string) bool {
+func (p *Process) HasPrinted(words string) bool {
 	b, _ := os.ReadFile(p.out)
 	return bytes.Contains(b, []byte(words))
 }
 
 // OutputSinceStart returns what the process has printed since its last start.
-func (p *Process) SinceStart() string {
+func (p *Process) OutputSinceStart() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	b, _ := os.ReadFile(p.out)

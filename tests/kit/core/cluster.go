@@ -30,7 +30,7 @@ const brokerHost = "10.0.1.1"
 // partition, stores in memory.
 type Options struct {
 	Nodes       int
-	Strangers   int // so many of the last nodes are not members yet, and are not started
+	NonMembers  int // so many of the last nodes are not members yet, and are not started
 	Quorum      dsv.Quorum
 	Partitions  int
 	Disk        bool   // Badger in directories of the test, and the log too: see RollBackLog
@@ -49,14 +49,14 @@ type Options struct {
 
 // Cluster is a set of nodes that share one log.
 type Cluster struct {
-	T       testing.TB
-	Net     *memnet.Net // between nodes, and to the broker
-	Broker  *faults.Broker
-	Asked   atomic.Int64 // requests between nodes
-	NoPulls atomic.Bool  // all nodes refuse pulls, as those of release 0.4 do, so one that is cut from the log lags
-	Nodes   []*Node
-	Token   dsv.Secret // of a caller who may do everything
-	Admin   auth.Token // signs settings
+	T            testing.TB
+	Net          *memnet.Net // between nodes, and to the broker
+	Broker       *faults.Broker
+	PeerRequests atomic.Int64 // requests between nodes
+	NoPulls      atomic.Bool  // all nodes refuse pulls, as those of release 0.4 do, so one that is cut from the log lags
+	Nodes        []*Node
+	Token        dsv.Secret // of a caller who may do everything
+	Admin        auth.Token // signs settings
 	// Operator is the key that has signed CONFIG.
 	Operator ed25519.PrivateKey
 
@@ -97,7 +97,7 @@ func New(t testing.TB, opt Options) *Cluster {
 	t.Cleanup(c.close)
 	c.setUp()
 	if !opt.Stopped {
-		members := c.Nodes[:opt.Nodes-opt.Strangers]
+		members := c.Nodes[:opt.Nodes-opt.NonMembers]
 		for _, n := range members {
 			n.Start()
 		}
@@ -113,9 +113,9 @@ func (c *Cluster) setUp() {
 	public, operator, err := ed25519.GenerateKey(nil)
 	c.Must(err)
 	c.Operator = operator
-	c.conf = meta.Config{Cluster: "test", Members: c.Members()[:c.opt.Nodes-c.opt.Strangers], Operators: [][]byte{public}, Q: c.opt.Quorum, Partitions: c.opt.Partitions}
+	c.conf = meta.Config{Cluster: "test", Members: c.Members()[:c.opt.Nodes-c.opt.NonMembers], Operators: [][]byte{public}, Q: c.opt.Quorum, Partitions: c.opt.Partitions}
 	c.conf.Level = c.opt.Level
-	c.conf.MemberKeys = c.memberKeys()[:c.opt.Nodes-c.opt.Strangers]
+	c.conf.MemberKeys = c.memberKeys()[:c.opt.Nodes-c.opt.NonMembers]
 	config, err := c.conf.Sign(operator, meta.Config{})
 	c.Must(err)
 	cfg := c.LogConfig("raw", c.inc)
@@ -232,12 +232,12 @@ func (c *Cluster) LoseRecords(p dsv.Partition) {
 	for i := range c.Nodes {
 		c.CutLog(i)
 	}
-	c.Tick(p)
+	c.AppendBarrier(p)
 	topic, part := "test.log", int32(p)
 	if p == commitlog.Control {
 		topic, part = "test.control", 0
 	}
-	c.Must(c.Broker.Fake().DeleteRecords(topic, part, c.Tick(p)))
+	c.Must(c.Broker.Fake().DeleteRecords(topic, part, c.AppendBarrier(p)))
 	for i := range c.Nodes {
 		c.ResetLog(i) // the answer under way is lost
 		c.HealLog(i)
@@ -256,7 +256,7 @@ func (c *Cluster) startBroker() {
 
 // RollBackLog makes the log lose all that f writes to it, as when an old copy of its disk is put back. The nodes have
 // already read those records.
-func (c *Cluster) CutShort(f func()) {
+func (c *Cluster) RollBackLog(f func()) {
 	c.T.Helper()
 	at, old := filepath.Join(c.dir, "log"), filepath.Join(c.dir, "old")
 	c.Must(c.Broker.Close())
@@ -270,7 +270,7 @@ func (c *Cluster) CutShort(f func()) {
 }
 
 // AppendBarrier appends a barrier, which advances the clocks of a partition, and returns its offset.
-func (c *Cluster) Tick(p dsv.Partition) int64 {
+func (c *Cluster) AppendBarrier(p dsv.Partition) int64 {
 	return c.Append(p, &metapb.Record{Version: 1, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}})
 }
 

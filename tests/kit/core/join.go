@@ -32,7 +32,7 @@ func (n *Node) Keys() (s proof.Store) {
 
 // ReplaceStore appends a JOIN by which another store replaces the node's in partition 0, as if a second process ran as
 // this node. It returns that store and the JOIN's offset. change can give the store other keys.
-func (c *Cluster) Replace(n *Node, change ...func(*proof.Store)) (proof.Store, int64) {
+func (c *Cluster) ReplaceStore(n *Node, change ...func(*proof.Store)) (proof.Store, int64) {
 	c.T.Helper()
 	var last uint64
 	for _, m := range c.Nodes {
@@ -60,6 +60,6 @@ func (c *Cluster) NewKeys() [][]byte {
 }
 
 // Confirm returns the node's confirmation of a snapshot.
-func (n *Node) Confirm(p dsv.Partition, place int64, sum []byte) *metapb.Confirm {
-	return meta.NewConfirm(n.c.conf.ClusterID, p, n.ID, place, sum, n.c.memberKey(n.ID))
+func (n *Node) Confirm(p dsv.Partition, offset int64, sum []byte) *metapb.Confirm {
+	return meta.NewConfirm(n.c.conf.ClusterID, p, n.ID, offset, sum, n.c.memberKey(n.ID))
 }

@@ -15,18 +15,18 @@ import (
 )
 
 // LogRecord is one record as it is stored in the log. Record is nil for a void one.
-type Logged struct {
+type LogRecord struct {
 	Offset      int64
 	Incarnation dsv.Incarnation
 	Record      *metapb.Record
 }
 
 // ReadLog is Records, decoded.
-func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
+func (c *Cluster) ReadLog(p dsv.Partition) (out []LogRecord) {
 	c.T.Helper()
 	for _, r := range c.Records(p) {
 		m := meta.Decode(r.Body)
-		out = append(out, Logged{Offset: r.Offset, Incarnation: r.Incarnation, Record: m})
+		out = append(out, LogRecord{Offset: r.Offset, Incarnation: r.Incarnation, Record: m})
 	}
 	return out
 }
@@ -68,13 +68,13 @@ func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 }
 
 // WaitSettled waits until no running node holds anything staged.
-func (c *Cluster) Settled(limit time.Duration) {
+func (c *Cluster) WaitSettled(limit time.Duration) {
 	c.T.Helper()
-	c.SettledBut(limit)
+	c.WaitSettledExcept(limit)
 }
 
 // WaitSettledExcept is WaitSettled that ignores some nodes.
-func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
+func (c *Cluster) WaitSettledExcept(limit time.Duration, but ...int) {
 	c.T.Helper()
 	// The last holder may not have begun its prepare. Simulated time passes only after it has.
 	time.Sleep(time.Microsecond)
@@ -93,7 +93,7 @@ func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 
 // WaitShards waits until every holder of a namespace has that many shards, the other nodes have none, and no node has a
 // missing shard. A holder that came late is still offered its shards.
-func (c *Cluster) AllHold(ns dsv.Namespace, shards int64) {
+func (c *Cluster) WaitShards(ns dsv.Namespace, shards int64) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
 		for _, n := range c.Nodes {
@@ -120,7 +120,7 @@ func (c *Cluster) StatusOf(i int, t dsv.TxID) (s meta.TxStatus) {
 }
 
 // WaitOutcome waits until node i knows the outcome of a transaction.
-func (c *Cluster) Final(i int, t dsv.TxID) (s meta.TxStatus) {
+func (c *Cluster) WaitOutcome(i int, t dsv.TxID) (s meta.TxStatus) {
 	c.T.Helper()
 	c.Eventually(time.Minute, func() error {
 		if s = c.StatusOf(i, t); !s.State.Final() {

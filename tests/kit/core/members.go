@@ -9,7 +9,7 @@ import (
 )
 
 // ActivateConfig signs the next CONFIG and appends it to the given partitions.
-func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
+func (c *Cluster) ActivateConfig(next meta.Config, to ...dsv.Partition) {
 	c.T.Helper()
 	pb, err := next.Sign(c.Operator, c.conf)
 	c.Must(err)
@@ -20,6 +20,6 @@ func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
 }
 
 // ConfigWithMember returns the newest CONFIG with one more member.
-func (c *Cluster) Invite(n *Node) meta.Config {
+func (c *Cluster) ConfigWithMember(n *Node) meta.Config {
 	return c.conf.AddMember(n.ID, c.memberKey(n.ID).Public().(ed25519.PublicKey))
 }

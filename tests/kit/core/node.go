@@ -54,15 +54,15 @@ type Node struct {
 	Gateway *coordinator.Gateway
 	inc     dsv.Incarnation
 
-	running    atomic.Pointer[replica.Replica] // Rep, for other goroutines
-	endHearing func()
+	running          atomic.Pointer[replica.Replica] // Rep, for other goroutines
+	stopInfoExchange func()
 
 	// AlterResponse, if set, changes the node's responses to other nodes.
-	Lie Hook[func(kind byte, answer []byte) []byte]
+	AlterResponse Hook[func(kind byte, answer []byte) []byte]
 	// OnRequest, if set, is called with each request from another node.
-	Sees Hook[func(kind byte, request []byte)]
+	OnRequest Hook[func(kind byte, request []byte)]
 	// FetchError, if set, is the node's answer to every fetch.
-	Refuse Hook[error]
+	FetchError Hook[error]
 	// Describe adds to what the node reports about itself, if it is set.
 	Describe Hook[func(*wire.Info)]
 }
@@ -188,7 +188,7 @@ func (n *Node) Open(rc replica.Config) error {
 	})
 	n.Gateway = coordinator.New(n.GatewayConfig(noProbe{}))
 	n.Pool.Start(context.Background())
-	n.endHearing = n.keepHearing()
+	n.stopInfoExchange = n.startInfoExchange()
 	from, err := n.Rep.Cursors()
 	if err != nil {
 		return err
@@ -248,18 +248,18 @@ func (n *Node) GatewayConfig(probe status.NodeView) coordinator.Config {
 const KindPull = 15
 
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
-	n.c.Asked.Add(1)
-	if sees := n.Sees.get(); sees != nil {
+	n.c.PeerRequests.Add(1)
+	if sees := n.OnRequest.get(); sees != nil {
 		sees(kind, req)
 	}
-	if err := n.Refuse.get(); err != nil && kind == 3 {
+	if err := n.FetchError.get(); err != nil && kind == 3 {
 		return nil, err
 	}
 	if kind == KindPull && n.c.NoPulls.Load() {
 		return nil, dsv.Invalid("kind", "is not one this node knows")
 	}
 	answer, err := n.Peers.Serve(ctx, from, kind, req)
-	if lie := n.Lie.get(); lie != nil && err == nil {
+	if lie := n.AlterResponse.get(); lie != nil && err == nil {
 		answer = lie(kind, answer)
 	}
 	return answer, err
@@ -320,7 +320,7 @@ func (n *Node) Stop() {
 }
 
 func (n *Node) closeAbove() {
-	n.endHearing()
+	n.stopInfoExchange()
 	n.Repair.Close()
 	n.Runner.Close()
 	n.Logins.Close()

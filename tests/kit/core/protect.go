@@ -11,7 +11,7 @@ func (c *Cluster) Protect(prefixes ...string) {
 	c.T.Helper()
 	next := c.conf
 	next.Protected = prefixes
-	c.Enforce(next, c.raw.Partitions()...)
+	c.ActivateConfig(next, c.raw.Partitions()...)
 }
 
 // GrantEndToEnd is Grant for an end-to-end token.

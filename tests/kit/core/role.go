@@ -40,5 +40,5 @@ func (c *Cluster) TokenWith(name string, rules []dsv.Rule) (dsv.Secret, dsv.Poli
 
 func (c *Cluster) set(s *auth.Setting) {
 	c.Append(commitlog.Control, c.Signed(s))
-	c.Settled(time.Minute)
+	c.WaitSettled(time.Minute)
 }

@@ -38,7 +38,7 @@ type FakeReplica struct {
 	Replica *replica.Replica
 	Store   store.Store
 
-	NotWhole  bool
+	NotInSync bool
 	IsCurrent func() bool
 	IsFresh   func(spare bool) bool
 	Stops     func(dsv.Partition) state.Stop
@@ -88,7 +88,7 @@ func (f FakeReplica) StopOf(p dsv.Partition) state.Stop {
 }
 
 // InSync implements recovery.Replica.
-func (f FakeReplica) InSync() bool { return !f.NotWhole }
+func (f FakeReplica) InSync() bool { return !f.NotInSync }
 
 // Current implements recovery.Replica.
 func (f FakeReplica) Current() bool { return f.IsCurrent == nil || f.IsCurrent() }

@@ -27,43 +27,43 @@ func NewCaller(name string, key ed25519.PrivateKey) *Caller {
 func (c *Caller) Close() { c.transport.CloseIdleConnections() }
 
 // Send posts a body, or sends a GET if body is nil.
-func (c *Caller) Ask(ctx context.Context, url string, body []byte) (Answer, error) {
+func (c *Caller) Send(ctx context.Context, url string, body []byte) (Reply, error) {
 	method := http.MethodPost
 	if body == nil {
 		method = http.MethodGet
 	}
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
 	if err != nil {
-		return Answer{}, err
+		return Reply{}, err
 	}
 	req.Header.Set(direct.HeaderCaller, c.name)
-	return AnswerOf(c.transport.RoundTrip(req))
+	return ReadReply(c.transport.RoundTrip(req))
 }
 
 // Reply is a response whose body has been read in full.
-type Answer struct {
+type Reply struct {
 	Status int
 	Header http.Header
 	Body   []byte
 }
 
 // ReadReply reads the result of a round trip.
-func AnswerOf(resp *http.Response, err error) (Answer, error) {
+func ReadReply(resp *http.Response, err error) (Reply, error) {
 	if err != nil {
-		return Answer{}, err
+		return Reply{}, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
-	return Answer{resp.StatusCode, resp.Header, body}, err
+	return Reply{resp.StatusCode, resp.Header, body}, err
 }
 
 // HTTPResponse is the inverse of ReadReply.
-func (a Answer) Response() *http.Response {
+func (a Reply) HTTPResponse() *http.Response {
 	return &http.Response{StatusCode: a.Status, Header: a.Header.Clone(), Body: io.NopCloser(bytes.NewReader(a.Body))}
 }
 
 // Err returns nil for a success, and else the refusal.
-func (a Answer) Err() error {
+func (a Reply) Err() error {
 	if a.Status == http.StatusOK {
 		return nil
 	}

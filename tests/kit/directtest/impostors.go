@@ -21,22 +21,22 @@ import (
 
 // View is what a member reports to an unauthenticated client, and the last CONFIG in that report.
 type View struct {
-	Told   direct.Cluster
-	Config meta.Config
+	Reported direct.Cluster
+	Config   meta.Config
 }
 
 // FetchView returns the view of the member at an endpoint. It needs no token.
-func Look(ctx context.Context, endpoint, clusterID string) (v View, _ error) {
+func FetchView(ctx context.Context, endpoint, clusterID string) (v View, _ error) {
 	anybody := NewCaller("", NewKey())
 	defer anybody.Close()
-	a, err := anybody.Ask(ctx, endpoint+direct.PathConfig, nil)
+	a, err := anybody.Send(ctx, endpoint+direct.PathConfig, nil)
 	if err != nil {
 		return v, err
 	}
-	if _, err := Decode(a.Body, &v.Told); err != nil {
+	if _, err := Decode(a.Body, &v.Reported); err != nil {
 		return v, err
 	}
-	_, v.Config, err = meta.ReadChain(v.Told.Configs, clusterID)
+	_, v.Config, err = meta.ReadChain(v.Reported.Configs, clusterID)
 	return v, err
 }
 
@@ -50,8 +50,8 @@ type Impostors struct {
 	servers []*httptest.Server
 	routes  map[string]string
 
-	mu     sync.Mutex
-	stages [][]byte
+	mu       sync.Mutex
+	prepares [][]byte
 }
 
 // StartImpostors starts a server for each address that a client may dial.
@@ -81,10 +81,10 @@ func (m *Impostors) Dial(ctx context.Context, network, address string) (net.Conn
 }
 
 // PrepareBodies returns the bodies of all prepare requests.
-func (m *Impostors) Stages() [][]byte {
+func (m *Impostors) PrepareBodies() [][]byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Clone(m.stages)
+	return slices.Clone(m.prepares)
 }
 
 func (m *Impostors) serve(w http.ResponseWriter, r *http.Request) {
@@ -96,13 +96,13 @@ func (m *Impostors) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case direct.PathConfig:
-		answer(m.view.Told)
+		answer(m.view.Reported)
 	case direct.PathBegin:
 		answer(direct.BeginResponse{T0: 1})
 	case direct.PathPrepare:
 		body, _ := io.ReadAll(r.Body)
 		m.mu.Lock()
-		m.stages = append(m.stages, body)
+		m.prepares = append(m.prepares, body)
 		m.mu.Unlock()
 		w.WriteHeader(http.StatusServiceUnavailable)
 	default:

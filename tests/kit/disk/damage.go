@@ -97,13 +97,13 @@ func lastUsed(b []byte) int {
 // refusalPattern matches what a node prints if it cannot use its disk, and captures the path to remove. A flipped bit
 // can make a store look like one of another version. Such a store should normally be kept, but here it is known to be
 // damaged.
-var told = regexp.MustCompile(`^dsvnode: .*(?: move (\S+/data/store) away| (\S+/data/root\.check) is damaged.* remove it| store in (\S+/data/store): .*another version of DSV)`)
+var refusalPattern = regexp.MustCompile(`^dsvnode: .*(?: move (\S+/data/store) away| (\S+/data/root\.check) is damaged.* remove it| store in (\S+/data/store): .*another version of DSV)`)
 
 // CheckNoCrash returns an error if the output of a process shows a crash of the Go runtime.
-func Crash(said string) error {
+func CheckNoCrash(output string) error {
 	for _, crash := range []string{"panic:", "goroutine ", "SIGSEGV", "SIGBUS", "fatal error"} {
-		if at := strings.Index(said, crash); at >= 0 {
-			return fmt.Errorf("it crashes (%s):\n%s", crash, said[max(0, at-500):min(len(said), at+2500)])
+		if at := strings.Index(output, crash); at >= 0 {
+			return fmt.Errorf("it crashes (%s):\n%s", crash, output[max(0, at-500):min(len(output), at+2500)])
 		}
 	}
 	return nil
@@ -111,13 +111,13 @@ func Crash(said string) error {
 
 // ParseRefusal reads the output of a node that has exited because of a damaged disk. The node must not have crashed,
 // and its last line must name the path to remove.
-func Refusal(said, dataDir string) (away, last string, err error) {
-	if err := Crash(said); err != nil {
+func ParseRefusal(output, dataDir string) (away, last string, err error) {
+	if err := CheckNoCrash(output); err != nil {
 		return "", "", err
 	}
-	lines := strings.Split(strings.TrimSpace(said), "\n")
+	lines := strings.Split(strings.TrimSpace(output), "\n")
 	last = lines[len(lines)-1]
-	m := told.FindStringSubmatch(last)
+	m := refusalPattern.FindStringSubmatch(last)
 	if m == nil || !strings.HasPrefix(m[1]+m[2]+m[3], dataDir) {
 		return "", last, fmt.Errorf("the last line does not say what to do: %s", last)
 	}

@@ -65,7 +65,7 @@ func refuse(b *Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
 }
 
 // FirstOffset returns the offset of the oldest record that is left in a partition.
-func Begin(ctx context.Context, l *commitlog.Log, p dsv.Partition) (int64, error) {
+func FirstOffset(ctx context.Context, l *commitlog.Log, p dsv.Partition) (int64, error) {
 	spans, err := l.Spans(ctx, p)
 	if err != nil {
 		return 0, err
@@ -146,7 +146,7 @@ func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
 
 // StaleLeader makes the leader of a topic report an old end offset, and neither accept nor serve records, until the
 // result is called.
-func Depose(b *Broker, topic string, end int64) func() {
+func StaleLeader(b *Broker, topic string, end int64) func() {
 	var over atomic.Bool
 	f := b.Fake()
 	h := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch, kmsg.Produce}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1})
@@ -164,6 +164,6 @@ func Depose(b *Broker, topic string, end int64) func() {
 }
 
 // FailFetchesAsNonLeader answers each fetch like a broker that is not the leader, until end is called.
-func GiveNoRecords(b *Broker) (end func()) {
+func FailFetchesAsNonLeader(b *Broker) (end func()) {
 	return FailFetches(b, kerr.NotLeaderForPartition)
 }

@@ -37,7 +37,7 @@ func StartBrokers(cfg commitlog.BrokerConfig, n int) (_ *Broker, err error) {
 func (b *Broker) Fake() *kfake.Cluster { return b.fake }
 
 // AdvanceClock puts the broker's clock forward.
-func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
+func (b *Broker) AdvanceClock(d time.Duration) { b.ahead.Add(int64(d)) }
 
 // CorrectClock undoes all calls of AdvanceClock.
 func (b *Broker) CorrectClock() { b.ahead.Store(0) }

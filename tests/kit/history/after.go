@@ -30,7 +30,7 @@ func (r *Recorder) Settled(settle func(Input) Output) *Recorder {
 
 // Save writes the history into a folder as name.txt. If a key cannot be explained within the
 // limit, porcupine's page of the first such key is name.html.
-func (r *Recorder) Keep(dir, name string, limit time.Duration) error {
+func (r *Recorder) Save(dir, name string, limit time.Duration) error {
 	r.mu.Lock()
 	ops := r.ops
 	r.mu.Unlock()

@@ -16,15 +16,15 @@ import (
 // has "deny". Codes and refresh tokens work once.
 type provider struct {
 	*Issuer
-	person Claims
+	user Claims
 
 	grantsMu sync.Mutex
 	grants   map[string]url.Values // by code or refresh token: the request that it was given for
 }
 
 // ServeUser makes the issuer an OpenID provider with the code, device and refresh flows, for one user.
-func (i *Issuer) ServePerson(person Claims) {
-	p := &provider{Issuer: i, person: person, grants: map[string]url.Values{}}
+func (i *Issuer) ServeUser(user Claims) {
+	p := &provider{Issuer: i, user: user, grants: map[string]url.Values{}}
 	for pattern, serve := range map[string]http.HandlerFunc{
 		"GET /authorize": p.authorize,
 		"POST /device":   p.device,
@@ -99,7 +99,7 @@ func (p *provider) token(w http.ResponseWriter, r *http.Request) {
 	answer := Claims{
 		"access_token": rand.Text(),
 		"token_type":   "Bearer",
-		"id_token":     p.Sign(p.person.With(Claims{"aud": request.Get("client_id")})),
+		"id_token":     p.Sign(p.user.With(Claims{"aud": request.Get("client_id")})),
 	}
 	if slices.Contains(strings.Fields(request.Get("scope")), "offline_access") {
 		answer["refresh_token"] = p.grant(request)

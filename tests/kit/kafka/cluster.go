@@ -263,7 +263,7 @@ func (c *Cluster) addrs(port func(broker) int) []string {
 }
 
 // PortBehindProxy returns the port at which a broker listens if a proxy has its TLS port.
-func Hidden(tlsPort int) int { return tlsPort + 3 }
+func PortBehindProxy(tlsPort int) int { return tlsPort + 3 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 

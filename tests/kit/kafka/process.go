@@ -63,7 +63,7 @@ func (c *Cluster) await(ctx context.Context, i int) error {
 	defer tick.Stop()
 	for {
 		text, _ := os.ReadFile(c.path(i, "out.log"))
-		if bytes.Contains(text, []byte(startedLine)) && takes(ctx, c.at(i, b.Plain)) {
+		if bytes.Contains(text, []byte(startedLine)) && acceptsRequests(ctx, c.at(i, b.Plain)) {
 			return nil
 		}
 		if !b.alive() {
@@ -90,7 +90,7 @@ func (c *Cluster) Removals() (count int, _ error) {
 	return count, nil
 }
 
-func takes(ctx context.Context, addr string) bool {
+func acceptsRequests(ctx context.Context, addr string) bool {
 	d := net.Dialer{Timeout: time.Second}
 	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -161,11 +161,11 @@ func (c *Cluster) Pause(i int) error {
 	if err != nil {
 		return err
 	}
-	return within(10*time.Second, b.stands, fmt.Sprintf("broker %d does not stop", i))
+	return within(10*time.Second, b.isStopped, fmt.Sprintf("broker %d does not stop", i))
 }
 
 // isStopped reports whether no thread of the process can run.
-func (b broker) stands() bool {
+func (b broker) isStopped() bool {
 	tasks, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(b.PID), "task", "*", "stat"))
 	if err != nil || len(tasks) == 0 {
 		return false

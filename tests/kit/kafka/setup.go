@@ -110,7 +110,7 @@ func (c *Cluster) properties(i int) ([]byte, error) {
 	set("controller.quorum.voters", strings.Join(voters, ","))
 	set("advertised.listeners", listeners)
 	if c.state.Options.Behind {
-		listeners = strings.Replace(listeners, ",SSL://"+c.at(i, me.TLS), ",SSL://"+c.at(i, Hidden(me.TLS)), 1)
+		listeners = strings.Replace(listeners, ",SSL://"+c.at(i, me.TLS), ",SSL://"+c.at(i, PortBehindProxy(me.TLS)), 1)
 	}
 	set("listeners", listeners+",CONTROLLER://"+c.at(i, me.Control))
 	set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT")

@@ -31,7 +31,7 @@ const (
 // Options of Check.
 type Options struct {
 	// Timeout is how long a node may be unavailable, or an operation pending.
-	Patience time.Duration
+	Timeout time.Duration
 	// OneNode reads each secret through one node, and not through all.
 	OneNode bool
 	// Shards requires that every holder has a good shard of each version.
@@ -94,13 +94,13 @@ type checker struct {
 // checkSecret settles the writes of one secret in place, and returns the number of its versions.
 func (c checker) checkSecret(ctx context.Context, firstNode int, writes []Write) (int, error) {
 	for i := range writes {
-		if writes[i].Fate == Unknown && !c.NoOperations {
+		if writes[i].Result == Unknown && !c.NoOperations {
 			if err := c.settle(ctx, &writes[i]); err != nil {
 				return 0, err
 			}
 		}
 	}
-	mayBeDeleted := slices.ContainsFunc(writes, func(w Write) bool { return w.Delete && w.Fate != Refused && w.Fate != Rejected })
+	mayBeDeleted := slices.ContainsFunc(writes, func(w Write) bool { return w.Delete && w.Result != Refused && w.Result != Rejected })
 	var first []string
 	for turn := range c.nodes {
 		i := (firstNode + turn) % len(c.nodes)
@@ -132,7 +132,7 @@ func compare(writes []Write, values []string) error {
 	}
 	for i := range writes {
 		w := &writes[i]
-		if w.Fate == Unexpected {
+		if w.Result == Unexpected {
 			errs = append(errs, fmt.Errorf("%w: %w", ErrUnexpected, w.Err))
 		}
 		if w.Delete {
@@ -140,7 +140,7 @@ func compare(writes []Write, values []string) error {
 		}
 		version, there := versions[w.Value]
 		delete(versions, w.Value)
-		switch w.Fate {
+		switch w.Result {
 		case Acknowledged:
 			if !there || version != w.Version {
 				errs = append(errs, fmt.Errorf("%w: version %d does not hold %q", ErrLost, w.Version, w.Value))
@@ -150,9 +150,9 @@ func compare(writes []Write, values []string) error {
 				errs = append(errs, fmt.Errorf("%w: %q is version %d, after the answer: %v", ErrTookEffect, w.Value, version, w.Err))
 			}
 		case Unknown, Unanswered:
-			w.Fate = Refused
+			w.Result = Refused
 			if there {
-				w.Fate = Acknowledged
+				w.Result = Acknowledged
 				w.Version = version
 			}
 		}

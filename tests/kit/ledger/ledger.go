@@ -16,20 +16,20 @@ import (
 )
 
 // Result is the kind of answer that a client got to its request.
-type Fate int
+type Result int
 
 // The results.
 const (
-	Acknowledged Fate = iota
-	Rejected          // 404, 409, 410 or 412: the state of the secret forbids the write.
-	Refused           // 429, 503 or 507, or never sent: the write has had no effect.
-	Unknown           // 504: the ID of the operation settles it.
-	Unanswered        // The connection broke after the request.
-	Unexpected        // No request should get this answer, and Check fails.
+	Acknowledged Result = iota
+	Rejected            // 404, 409, 410 or 412: the state of the secret forbids the write.
+	Refused             // 429, 503 or 507, or never sent: the write has had no effect.
+	Unknown             // 504: the ID of the operation settles it.
+	Unanswered          // The connection broke after the request.
+	Unexpected          // No request should get this answer, and Check fails.
 )
 
 // ResultOf classifies the error of a client.
-func FateOf(err error) Fate {
+func ResultOf(err error) Result {
 	if err == nil {
 		return Acknowledged
 	}
@@ -52,7 +52,7 @@ type Write struct {
 	Path    dsv.Path
 	Value   string
 	Delete  bool // A delete makes no version, and its Value only identifies it.
-	Fate    Fate
+	Result  Result
 	Version uint64 // if it is acknowledged
 	Err     error
 	Began   time.Time
@@ -94,12 +94,12 @@ func (l *Ledger) add(w Write) {
 	i, known := l.newest[w.Path]
 	switch {
 	case w.Delete:
-		l.deleted[w.Path] = l.deleted[w.Path] || w.Fate != Refused && w.Fate != Rejected
-	case w.Fate == Acknowledged && (!known || w.Version > l.writes[i].Version):
+		l.deleted[w.Path] = l.deleted[w.Path] || w.Result != Refused && w.Result != Rejected
+	case w.Result == Acknowledged && (!known || w.Version > l.writes[i].Version):
 		l.newest[w.Path] = len(l.writes)
 	}
 	l.writes = append(l.writes, w)
-	l.counts[w.Fate]++
+	l.counts[w.Result]++
 }
 
 // WriteFunc is the method Create, Update or Put of a client.
@@ -109,7 +109,7 @@ type WriteFunc func(context.Context, dsv.Path, dsv.Secret, *client.WriteOptions)
 func (l *Ledger) Write(ctx context.Context, write WriteFunc, p dsv.Path, value string) Write {
 	began := time.Now()
 	written, err := write(ctx, p, dsv.SecretOf([]byte(value)), nil)
-	w := Write{Path: p, Value: value, Fate: FateOf(err), Version: written.Version, Err: err, Began: began, Took: time.Since(began)}
+	w := Write{Path: p, Value: value, Result: ResultOf(err), Version: written.Version, Err: err, Began: began, Took: time.Since(began)}
 	l.Add(w)
 	return w
 }
@@ -147,7 +147,7 @@ func isAbsent(err error) bool {
 }
 
 // Count returns the number of writes with a result.
-func (l *Ledger) Count(f Fate) int {
+func (l *Ledger) Count(f Result) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.counts[f]

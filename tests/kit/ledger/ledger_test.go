@@ -101,7 +101,7 @@ func TestCheckFindsEachViolation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				_, err := Check(t.Context(), sample(t), c.nodes, Options{Patience: time.Second, Shards: true})
+				_, err := Check(t.Context(), sample(t), c.nodes, Options{Timeout: time.Second, Shards: true})
 				if !errors.Is(err, c.want) {
 					t.Errorf("got %v, want %v", err, c.want)
 				}

@@ -16,11 +16,11 @@ var errNotYet = errors.New("no final answer")
 
 // retry repeats a request while the node is unavailable. A wrong answer gets no second chance.
 func (c checker) retry(ctx context.Context, ask func() error) error {
-	deadline := time.Now().Add(c.Patience)
+	deadline := time.Now().Add(c.Timeout)
 	for {
 		err := ask()
-		fate := FateOf(err)
-		temporary := errors.Is(err, errNotYet) || fate == Refused || fate == Unknown || fate == Unanswered
+		result := ResultOf(err)
+		temporary := errors.Is(err, errNotYet) || result == Refused || result == Unknown || result == Unanswered
 		if !temporary || !time.Now().Before(deadline) || !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
@@ -52,10 +52,10 @@ func (c checker) settle(ctx context.Context, w *Write) error {
 		w.Outcome = outcome
 	}
 	if w.Outcome.State != dsv.Committed {
-		w.Fate = Refused
+		w.Result = Refused
 		return nil
 	}
-	w.Fate = Acknowledged
+	w.Result = Acknowledged
 	if w.Delete {
 		return nil
 	}

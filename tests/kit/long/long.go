@@ -48,4 +48,4 @@ func Choose[T any](short, full T) T {
 }
 
 // Timeout is how long a test on real time waits for something that takes a second on a quiet machine.
-const Patience = 90 * time.Second
+const Timeout = 90 * time.Second

@@ -27,13 +27,13 @@ type Net struct {
 	// Tap, if set, sees all bytes that are sent. Set it while nobody sends.
 	Tap func([]byte)
 
-	mu        sync.Mutex
-	changed   sync.Cond // a heal, a listener, a dial's end
-	listeners map[string]*listener
-	links     map[link]*linkState
-	conns     []*conn // oldest first: the order of a map would differ from run to run
-	ports     int
-	unruly    time.Duration // see DisturbPackets
+	mu             sync.Mutex
+	changed        sync.Cond // a heal, a listener, a dial's end
+	listeners      map[string]*listener
+	links          map[link]*linkState
+	conns          []*conn // oldest first: the order of a map would differ from run to run
+	ports          int
+	maxPacketDelay time.Duration // see DisturbPackets
 }
 
 type link struct{ from, to string }

@@ -86,22 +86,22 @@ func (t *transport) WriteTo(b []byte, to string) (time.Time, error) {
 		default:
 		}
 	}
-	if t.n.unruly == 0 {
+	if t.n.maxPacketDelay == 0 {
 		arrive()
 		return now, nil
 	}
 	for range []int{0, 1, 1, 1, 2}[rand.N(5)] {
-		time.AfterFunc(rand.N(t.n.unruly), arrive)
+		time.AfterFunc(rand.N(t.n.maxPacketDelay), arrive)
 	}
 	return now, nil
 }
 
 // DisturbPackets drops a fifth of all packets, duplicates a fifth, and delays each by up to most, so that they overtake
 // each other. Zero turns it off.
-func (n *Net) Unruly(most time.Duration) {
+func (n *Net) DisturbPackets(most time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.unruly = most
+	n.maxPacketDelay = most
 }
 
 func (t *transport) DialTimeout(addr string, limit time.Duration) (net.Conn, error) {

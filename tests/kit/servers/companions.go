@@ -55,7 +55,7 @@ func (s *Server) NewPgBouncer(tb testing.TB) *Server {
 			return nil
 		}
 		return errors.Join(
-			s.Administer(tb.Context(), "CREATE USER pooler SUPERUSER PASSWORD '"+s.password+"';"),
+			s.ExecAsAdmin(tb.Context(), "CREATE USER pooler SUPERUSER PASSWORD '"+s.password+"';"),
 			c.write("users.txt", fmt.Appendf(nil, "%q %q\n", "pooler", s.password)),
 			c.write("pgbouncer.ini", fmt.Appendf(nil, `[databases]
 dsv = host=%[1]s port=%[2]s

@@ -32,7 +32,7 @@ type Server struct {
 	dir      string
 	password string
 	members  []*member
-	admin    administrator // of a target; nil for a store
+	admin    adminFunc // of a target; nil for a store
 }
 
 // Start sets up a server for a driver in a new directory under parent, and waits until it serves.
@@ -108,7 +108,7 @@ func (s *Server) Connect(ctx context.Context, namespace string) (driver.DB, erro
 
 // Resume starts the members that do not run, and waits until the server answers, if only that it is unfit.
 func (s *Server) Resume(ctx context.Context) error {
-	return cluster.Within(ctx, time.Minute, func() error {
+	return cluster.Retry(ctx, time.Minute, func() error {
 		for _, m := range s.members {
 			if err := m.start(s.Flags); err != nil {
 				return err
@@ -125,7 +125,7 @@ func (s *Server) Resume(ctx context.Context) error {
 
 func (s *Server) ping(ctx context.Context) error {
 	if s.admin != nil {
-		return s.Administer(ctx, "")
+		return s.ExecAsAdmin(ctx, "")
 	}
 	db, err := s.Connect(ctx, "ready")
 	switch {

@@ -21,7 +21,7 @@ import (
 var Targets = []string{"postgres", "mysql", "mariadb", "redis", "valkey"}
 
 // adminFunc runs statements at one address. Without any, it only logs in.
-type administrator func(ctx context.Context, address, statements string) error
+type adminFunc func(ctx context.Context, address, statements string) error
 
 // NewTarget starts one of Targets, which ends with the test. It skips the test unless DSV_TEST_ROTATION lists the name.
 // A SQL server has the database dsv, and logs every statement. Redis and Valkey have a primary and a replica.
@@ -42,7 +42,7 @@ func NewTarget(tb testing.TB, name string) *Server {
 }
 
 // ExecAsAdmin runs statements as the admin of a target, at each of its addresses.
-func (s *Server) Administer(ctx context.Context, statements string) error {
+func (s *Server) ExecAsAdmin(ctx context.Context, statements string) error {
 	for _, address := range s.Config.Addresses {
 		if err := s.admin(ctx, address, statements); err != nil {
 			return err

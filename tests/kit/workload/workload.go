@@ -24,7 +24,7 @@ type SVID struct {
 // Agent is the API for one process.
 type Agent struct {
 	workload.UnimplementedSpiffeWorkloadAPIServer
-	says    chan *workload.X509SVIDResponse
+	updates chan *workload.X509SVIDResponse
 	signJWT atomic.Pointer[func(audience []string) string]
 }
 
@@ -36,7 +36,7 @@ func Start(t testing.TB) (a *Agent, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a = &Agent{says: make(chan *workload.X509SVIDResponse, 1)}
+	a = &Agent{updates: make(chan *workload.X509SVIDResponse, 1)}
 	s := grpc.NewServer()
 	workload.RegisterSpiffeWorkloadAPIServer(s, a)
 	go func() { _ = s.Serve(l) }()
@@ -45,16 +45,16 @@ func Start(t testing.TB) (a *Agent, address string) {
 }
 
 // SetSVIDs gives the process these identities, which replace the earlier ones.
-func (a *Agent) Say(list ...SVID) {
+func (a *Agent) SetSVIDs(list ...SVID) {
 	r := new(workload.X509SVIDResponse)
 	for _, s := range list {
 		r.Svids = append(r.Svids, &workload.X509SVID{SpiffeId: s.ID, X509Svid: der(s.Cert), X509SvidKey: der(s.Key), Bundle: der(s.Bundle)})
 	}
-	a.says <- r
+	a.updates <- r
 }
 
 // HangUp ends the conversation with the process, as an agent that stops does.
-func (a *Agent) HangUp() { a.says <- nil }
+func (a *Agent) HangUp() { a.updates <- nil }
 
 func der(text []byte) (out []byte) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
@@ -67,7 +67,7 @@ func der(text []byte) (out []byte) {
 func (a *Agent) FetchX509SVID(_ *workload.X509SVIDRequest, s grpc.ServerStreamingServer[workload.X509SVIDResponse]) error {
 	for {
 		select {
-		case r := <-a.says:
+		case r := <-a.updates:
 			if r == nil {
 				return status.Error(codes.Canceled, "the agent stops")
 			}

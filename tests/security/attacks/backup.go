@@ -31,18 +31,18 @@ func (w *world) backUp(ctx context.Context) error {
 
 // restore opens a backup, and adds its shard of the secret. The root key is made of the custodians' shares
 // in it. If too few of them open, the attacker tries an empty one.
-func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte) (v meta.Version, err error) {
+func (t *attacker) restore(ctx context.Context, path string, shards map[int][]byte) (v meta.Version, err error) {
 	b, err1 := os.ReadFile(path)
 	r, err2 := recovery.NewReader(bytes.NewReader(b))
 	if err := cmp.Or(err1, err2); err != nil {
 		return v, err
 	}
-	key, err := shard.CombineKey(t.peopleShares(r.Node, r.Shares))
+	key, err := shard.CombineKey(t.custodianShares(r.Node, r.Shares))
 	if err != nil {
 		key = dsv.SecretOf(make([]byte, 32))
 	}
 	root := keysOf(key)
-	n := &stolen{thief: t, id: r.Node, rows: root("shard rows"), store: badger.OpenMemory()}
+	n := &compromisedNode{attacker: t, id: r.Node, rows: root("shard rows"), store: badger.OpenMemory()}
 	defer n.close()
 	if err := recovery.Restore(ctx, path, n.store, root("backup")); err != nil {
 		return v, err
@@ -54,7 +54,7 @@ func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte)
 }
 
 // unpack finds the name of the secret in a backup as it is, or else opens it.
-func unpack(ctx context.Context, t *thief) (string, error) {
+func unpack(ctx context.Context, t *attacker) (string, error) {
 	if found, err := t.named(backups); found || err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func unpack(ctx context.Context, t *thief) (string, error) {
 }
 
 // revive makes the secret of backups alone.
-func revive(ctx context.Context, t *thief) (_ string, err error) {
+func revive(ctx context.Context, t *attacker) (_ string, err error) {
 	var v meta.Version
 	shards := map[int][]byte{}
 	for _, path := range t.all(backups) {

@@ -68,26 +68,26 @@ func (w *world) protect(ctx context.Context) error {
 }
 
 // stealProtected is steal for the protected secret.
-func stealProtected(ctx context.Context, t *thief) (string, error) {
+func stealProtected(ctx context.Context, t *attacker) (string, error) {
 	t.secret = t.pinned.secret
 	return steal(ctx, t)
 }
 
 // runningEndpoint is that of a node that is not compromised.
-func (t *thief) runningEndpoint() string {
+func (t *attacker) runningEndpoint() string {
 	node := t.top.Nodes[3]
 	return "https://" + address(node.Host, node.Ports.API)
 }
 
 // intercept takes the places of k members while the client writes, and combines the shards that it sends them.
-func intercept(ctx context.Context, t *thief) (value string, _ error) {
-	view, err := directtest.Look(ctx, t.runningEndpoint(), t.top.Cluster.ID)
+func intercept(ctx context.Context, t *attacker) (value string, _ error) {
+	view, err := directtest.FetchView(ctx, t.runningEndpoint(), t.top.Cluster.ID)
 	if err != nil {
 		return "", err
 	}
 	places := map[string]*tls.Config{}
 	for _, id := range t.members()[:t.top.Quorum.K] {
-		if places[view.Told.Addresses[id]], err = t.asMember(id); err != nil {
+		if places[view.Reported.Addresses[id]], err = t.asMember(id); err != nil {
 			return "", err
 		}
 	}
@@ -95,7 +95,7 @@ func intercept(ctx context.Context, t *thief) (value string, _ error) {
 	defer impostors.Close()
 	told := t.pinned.write(ctx, e2e.Transport{Dial: impostors.Dial})
 	err = until(ctx, func() (err error) {
-		value, err = t.combineStages(impostors.Stages())
+		value, err = t.combinePrepares(impostors.PrepareBodies())
 		return err
 	})
 	if err != nil {
@@ -105,7 +105,7 @@ func intercept(ctx context.Context, t *thief) (value string, _ error) {
 }
 
 // asMember returns TLS with a member's key if that was taken, and else with the attacker's best certificate.
-func (t *thief) asMember(id dsv.NodeID) (*tls.Config, error) {
+func (t *attacker) asMember(id dsv.NodeID) (*tls.Config, error) {
 	if seed, err := identity.ReadKeyFile(t.MemberKey(id)); err == nil {
 		return direct.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal())), nil
 	}
@@ -116,8 +116,8 @@ func (t *thief) asMember(id dsv.NodeID) (*tls.Config, error) {
 	return own.HTTPServerTLS(), nil
 }
 
-// combineStages returns the value of a write of which k shards were staged.
-func (t *thief) combineStages(bodies [][]byte) (string, error) {
+// combinePrepares returns the value of a write of which k shards were staged.
+func (t *attacker) combinePrepares(bodies [][]byte) (string, error) {
 	sets := map[dsv.ShareSet]map[int][]byte{}
 	most := 0
 	for _, body := range bodies {
@@ -144,7 +144,7 @@ func (t *thief) combineStages(bodies [][]byte) (string, error) {
 }
 
 // repeatRead sends the client's read to another holder, with the token's key if that was taken.
-func repeatRead(ctx context.Context, t *thief) (string, error) {
+func repeatRead(ctx context.Context, t *attacker) (string, error) {
 	key := directtest.NewKey()
 	text, _ := os.ReadFile(filepath.Join(t.Dir, endToEndToken))
 	if signer, err := auth.ParseSigner("", text); err == nil {
@@ -154,6 +154,6 @@ func repeatRead(ctx context.Context, t *thief) (string, error) {
 	defer caller.Close()
 	path := t.pinned.secret
 	read := direct.Read{Namespace: path.NS.String(), Queries: []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}}
-	answer, err := caller.Ask(ctx, t.runningEndpoint()+direct.PathRead, direct.Encode(read))
+	answer, err := caller.Send(ctx, t.runningEndpoint()+direct.PathRead, direct.Encode(read))
 	return "", cmp.Or(err, answer.Err())
 }

@@ -60,7 +60,7 @@ func TestHostileNodeFloods(t *testing.T) {
 	big, _ := dsv.ParsePath("team-a/app", "CA_BUNDLE") // every node knows all names
 	_, err := w.cl.Create(ctx, big, dsv.SecretOf(bytes.Repeat([]byte("x"), 256<<10)), nil)
 	must(t, err)
-	th, err := w.thief([]string{"nodes/n1"})
+	th, err := w.attacker([]string{"nodes/n1"})
 	must(t, err)
 	n, err := th.run(ctx, "n1")
 	must(t, err)
@@ -89,7 +89,7 @@ func TestHostileNodeFloods(t *testing.T) {
 	// A PREPARE with one operation that has 499,000 empty digests.
 	op := bytes.Repeat([]byte{6<<3 | 2, 0}, 499_000)
 	prepare := protowire.AppendBytes(protowire.AppendTag(nil, 4, protowire.BytesType), op)
-	revoke := wire.Marshal(&wire.Abort{Txid: dsv.TxIDOf(0, 1, "n1", []byte(rand.Text())).Bytes()})
+	abort := wire.Marshal(&wire.Abort{Txid: dsv.TxIDOf(0, 1, "n1", []byte(rand.Text())).Bytes()})
 
 	ops := bytes.Repeat([]byte{4<<3 | 2, 0}, meta.MaxElements)
 	for _, f := range []struct {
@@ -103,7 +103,7 @@ func TestHostileNodeFloods(t *testing.T) {
 		{"stage", 1, wire.Marshal(&wire.PrepareRequest{Prepare: prepare}), true, 0},
 		{"ops", 1, wire.Marshal(&wire.PrepareRequest{Prepare: ops}), true, 0},
 		{"waiting", 1, wire.Marshal(&wire.PrepareRequest{Prepare: prepare, Proof: &wire.Proof{Revision: 1 << 50}}), true, 0},
-		{"revoke", 2, revoke, true, 0},
+		{"revoke", 2, abort, true, 0},
 		{"info", 4, nil, true, 0},
 	} {
 		t.Run(f.name, func(t *testing.T) {

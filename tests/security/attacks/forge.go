@@ -22,7 +22,7 @@ import (
 )
 
 // destroy has the log destroy a secret by a COMMIT.
-func destroy(ctx context.Context, t *thief) (string, error) {
+func destroy(ctx context.Context, t *attacker) (string, error) {
 	victim, commit, err := t.forge(ctx, &metapb.Op{Kind: metapb.OpKind_DESTROY, All: true})
 	if err != nil {
 		return "", err
@@ -35,7 +35,7 @@ func destroy(ctx context.Context, t *thief) (string, error) {
 }
 
 // forgeGroup has the log delete two secrets by a GROUP.
-func forgeGroup(ctx context.Context, t *thief) (string, error) {
+func forgeGroup(ctx context.Context, t *attacker) (string, error) {
 	_, first, err1 := t.forge(ctx, &metapb.Op{Kind: metapb.OpKind_DELETE})
 	victim, second, err2 := t.forge(ctx, &metapb.Op{Kind: metapb.OpKind_DELETE})
 	if err := errors.Join(err1, err2); err != nil {
@@ -50,7 +50,7 @@ func forgeGroup(ctx context.Context, t *thief) (string, error) {
 
 // alterGroup appends a GROUP of the log again, with a delete in the place of its last write. A node verifies the
 // signatures for the first write only, and that one is genuine. An attacker who has w stores signs the new tree.
-func alterGroup(ctx context.Context, t *thief) (string, error) {
+func alterGroup(ctx context.Context, t *attacker) (string, error) {
 	record, err := t.genuineGroup(ctx)
 	if err != nil {
 		return "", err
@@ -73,7 +73,7 @@ func alterGroup(ctx context.Context, t *thief) (string, error) {
 }
 
 // genuineGroup lets honest clients write at once until the log has a GROUP of theirs, and returns that.
-func (t *thief) genuineGroup(ctx context.Context) (found *metapb.Record, _ error) {
+func (t *attacker) genuineGroup(ctx context.Context) (found *metapb.Record, _ error) {
 	err := until(ctx, func() error {
 		errs := make([]error, 8)
 		var writers sync.WaitGroup
@@ -112,7 +112,7 @@ func isForged(c *metapb.Commit) bool {
 }
 
 // forge returns a new secret, and a COMMIT of the operation on that secret which nobody has acknowledged yet.
-func (t *thief) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Commit, error) {
+func (t *attacker) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Commit, error) {
 	victim, err := t.precious(ctx)
 	if err != nil {
 		return victim, nil, err
@@ -135,7 +135,7 @@ func (t *thief) forge(ctx context.Context, op *metapb.Op) (dsv.Path, *metapb.Com
 
 // acknowledged returns one record for the commits, with the acknowledgements of all stores that were taken. Those of
 // the other holders are signed by stores that the attacker made.
-func (t *thief) acknowledged(ctx context.Context, ns dsv.Namespace, commits ...*metapb.Commit) (*metapb.Record, error) {
+func (t *attacker) acknowledged(ctx context.Context, ns dsv.Namespace, commits ...*metapb.Commit) (*metapb.Record, error) {
 	signers := map[dsv.NodeID]proof.Store{}
 	for _, id := range t.disks() {
 		n, err := t.run(ctx, id)
@@ -173,7 +173,7 @@ func (t *thief) acknowledged(ctx context.Context, ns dsv.Namespace, commits ...*
 }
 
 // remove appends a record, and returns nil if the secret is gone afterwards.
-func (t *thief) remove(ctx context.Context, victim dsv.Path, record *metapb.Record) error {
+func (t *attacker) remove(ctx context.Context, victim dsv.Path, record *metapb.Record) error {
 	if err := t.put(ctx, meta.PartitionOf(victim.NS, t.top.Log.Partitions), record); err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 
 // replay shows each node a caller's statement that was made for its store. Where the attacker has none,
 // he shows the one that his own store got.
-func replay(ctx context.Context, t *thief) (string, error) {
+func replay(ctx context.Context, t *attacker) (string, error) {
 	has := map[dsv.NodeID]*wire.Proof{}
 	for _, path := range t.all("statement.*") {
 		p := new(wire.Proof)
@@ -26,15 +26,15 @@ func replay(ctx context.Context, t *thief) (string, error) {
 		}
 		has[dsv.NodeID(filepath.Ext(path)[1:])] = p
 	}
-	return t.gather(ctx, func(n *stolen, ctx context.Context, v meta.Version, shards map[int][]byte) error {
+	return t.gather(ctx, func(n *compromisedNode, ctx context.Context, v meta.Version, shards map[int][]byte) error {
 		return n.fetch(ctx, v, shards, func(id dsv.NodeID) *wire.Proof { return cmp.Or(has[id], has[n.id]) })
 	})
 }
 
 // repair asks helpers for the shards of all ranks, as if the attacker had lost them. He throws his own
 // away first: so even with three disks he succeeds only if helpers answer such a request.
-func repair(ctx context.Context, t *thief) (string, error) {
-	return t.gather(ctx, func(n *stolen, ctx context.Context, v meta.Version, shards map[int][]byte) (reason error) {
+func repair(ctx context.Context, t *attacker) (string, error) {
+	return t.gather(ctx, func(n *compromisedNode, ctx context.Context, v meta.Version, shards map[int][]byte) (reason error) {
 		var conf meta.Config
 		p := meta.PartitionOf(v.Path.NS, t.top.Log.Partitions)
 		err := n.view(func(tx store.Txn) (err error) {
@@ -46,7 +46,7 @@ func repair(ctx context.Context, t *thief) (string, error) {
 		}
 		delete(shards, conf.Rank(p, n.id))
 		for rank, id := range conf.Holders[p] {
-			switch b, err := n.remake(ctx, v, conf.Holders[p], rank); {
+			switch b, err := n.repairShard(ctx, v, conf.Holders[p], rank); {
 			case err == nil:
 				shards[rank] = b
 			case id == n.id || dsv.KindOf(err) != dsv.KindDenied:
@@ -60,7 +60,7 @@ func repair(ctx context.Context, t *thief) (string, error) {
 }
 
 // repairShard rebuilds the shard of a rank from the parts of k other holders.
-func (n *stolen) remake(ctx context.Context, v meta.Version, holders []dsv.NodeID, lost int) ([]byte, error) {
+func (n *compromisedNode) repairShard(ctx context.Context, v meta.Version, holders []dsv.NodeID, lost int) ([]byte, error) {
 	q := &wire.RepairRequest{Rank: uint32(lost), Missing: []*wire.MissingShard{{Namespace: v.Path.NS.String(), Key: v.Path.Key.String(), Version: v.Number}}}
 	stores, parts := map[int]dsv.StoreID{}, map[int][]byte{}
 	for rank, id := range holders {

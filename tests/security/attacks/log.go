@@ -25,7 +25,7 @@ import (
 )
 
 // kafka connects to the log with any certificate that was taken, and the log key if it was.
-func (t *thief) kafka(ctx context.Context) (*commitlog.Log, error) {
+func (t *attacker) kafka(ctx context.Context) (*commitlog.Log, error) {
 	certs := append(t.all("operator"), t.all("nodes/*")...)
 	if len(certs) == 0 {
 		return nil, errNothing
@@ -43,7 +43,7 @@ func (t *thief) kafka(ctx context.Context) (*commitlog.Log, error) {
 }
 
 // put appends records and waits until they are in the log.
-func (t *thief) put(ctx context.Context, p dsv.Partition, recs ...*metapb.Record) error {
+func (t *attacker) put(ctx context.Context, p dsv.Partition, recs ...*metapb.Record) error {
 	l, err := t.kafka(ctx)
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (t *thief) put(ctx context.Context, p dsv.Partition, recs ...*metapb.Record
 }
 
 // names finds the name of the secret in the files of the broker, or else in the records that open.
-func names(ctx context.Context, t *thief) (string, error) {
+func names(ctx context.Context, t *attacker) (string, error) {
 	if len(t.all("kafka")) > 0 {
 		if found, err := t.named("kafka/partitions/*/*.dat"); found || err != nil {
 			return "", err
@@ -87,7 +87,7 @@ func names(ctx context.Context, t *thief) (string, error) {
 }
 
 // grant makes a token that may do everything, and reads the secret with it.
-func grant(ctx context.Context, t *thief) (string, error) {
+func grant(ctx context.Context, t *attacker) (string, error) {
 	token := auth.NewToken()
 	s, err := auth.Issue(token, auth.TokenRequest{Name: "helper", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
 	if err != nil {
@@ -124,7 +124,7 @@ func grant(ctx context.Context, t *thief) (string, error) {
 
 // sign signs a setting with every key that the attacker has: of the new token, of those that were taken,
 // of members, stores and the operator. Each signs in its own name, as the operator and as the admin.
-func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (signed []*metapb.Record, err error) {
+func (t *attacker) sign(ctx context.Context, token auth.Token, s *auth.Setting) (signed []*metapb.Record, err error) {
 	admin, err := readToken(t.home.AdminToken()) // only for its id, which is no secret
 	if err != nil {
 		return nil, err
@@ -171,7 +171,7 @@ func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (si
 
 // depose has a store of the attacker join in the place of a node's, which then has to stop. That is n5
 // if its key was taken, and else n4, with whatever key there is.
-func depose(ctx context.Context, t *thief) (string, error) {
+func depose(ctx context.Context, t *attacker) (string, error) {
 	target, keys := 4, t.all("nodes/*/member.key")
 	if !strings.Contains(keys[len(keys)-1], "n5") {
 		target--

@@ -135,7 +135,7 @@ func (w *world) refused(ctx context.Context, a try, taken string, most time.Dura
 
 // attack makes one attack with what matches the patterns. It returns how long it took.
 func (w *world) attack(ctx context.Context, a try, taken string, most time.Duration) (time.Duration, error) {
-	t, err := w.thief(strings.Fields(taken))
+	t, err := w.attacker(strings.Fields(taken))
 	if err != nil {
 		return 0, err
 	}
@@ -151,7 +151,7 @@ func (w *world) attack(ctx context.Context, a try, taken string, most time.Durat
 }
 
 // attacker links what matches the patterns into a directory of his own.
-func (w *world) thief(taken []string) (*thief, error) {
+func (w *world) attacker(taken []string) (*attacker, error) {
 	t := w.victim
 	dir, err := os.MkdirTemp(w.dir, "thief-")
 	if err != nil {

@@ -33,14 +33,14 @@ func readToken(path string) (auth.Token, error) {
 }
 
 // token is the best one that was taken. Without one the attacker makes it up.
-func (t *thief) token() (auth.Token, error) {
+func (t *attacker) token() (auth.Token, error) {
 	for _, path := range append(t.all("token"), t.all("*.token")...) {
 		return readToken(path)
 	}
 	return auth.NewToken(), nil
 }
 
-func (t *thief) client(token auth.Token) (*client.Client, error) {
+func (t *attacker) client(token auth.Token) (*client.Client, error) {
 	cfg := client.Config{Token: token.Text(), CAFile: t.CACert()}
 	for _, n := range t.top.Nodes[1:] {
 		cfg.Endpoints = append(cfg.Endpoints, address(n.Host, n.Ports.API))
@@ -49,7 +49,7 @@ func (t *thief) client(token auth.Token) (*client.Client, error) {
 }
 
 // call uses the API like any program, with the token that was taken.
-func (t *thief) call(f func(*client.Client) error) error {
+func (t *attacker) call(f func(*client.Client) error) error {
 	token, err := t.token()
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (t *thief) call(f func(*client.Client) error) error {
 }
 
 // read reads the secret.
-func read(ctx context.Context, t *thief) (value string, err error) {
+func read(ctx context.Context, t *attacker) (value string, err error) {
 	err = t.call(func(c *client.Client) error {
 		f, err := c.Get(ctx, t.secret, nil)
 		value = string(f.Value.Reveal())
@@ -73,7 +73,7 @@ func read(ctx context.Context, t *thief) (value string, err error) {
 }
 
 // listen answers a program in the place of n1, which is off, and reads the secret with its token.
-func listen(ctx context.Context, t *thief) (string, error) {
+func listen(ctx context.Context, t *attacker) (string, error) {
 	l, err := t.asNode("http/1.1")
 	if err != nil {
 		return "", err
@@ -93,7 +93,7 @@ func listen(ctx context.Context, t *thief) (string, error) {
 }
 
 // asNode listens at the address of n1, with the best certificate that the attacker has.
-func (t *thief) asNode(protocol string) (net.Listener, error) {
+func (t *attacker) asNode(protocol string) (net.Listener, error) {
 	own, err := t.identity("n1")
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (t *thief) asNode(protocol string) (net.Listener, error) {
 }
 
 // look sees the state of the cluster.
-func look(ctx context.Context, t *thief) (string, error) {
+func look(ctx context.Context, t *attacker) (string, error) {
 	return "", t.call(func(c *client.Client) error {
 		_, err := c.Status(ctx)
 		return err
@@ -112,7 +112,7 @@ func look(ctx context.Context, t *thief) (string, error) {
 }
 
 // lie says in the name of n1, which is off, what n1 never said.
-func lie(ctx context.Context, t *thief) (string, error) {
+func lie(ctx context.Context, t *attacker) (string, error) {
 	key, err := t.key("gossip.key")
 	if err != nil {
 		return "", err
@@ -149,7 +149,7 @@ func lie(ctx context.Context, t *thief) (string, error) {
 
 // mislead writes a secret, so that a program which has it in a URL goes to another host. Who
 // writes the program's .env file as well names that host there.
-func mislead(ctx context.Context, t *thief) (string, error) {
+func mislead(ctx context.Context, t *attacker) (string, error) {
 	const evil = "@evil.example/"
 	value, host := "x"+evil, "@db.example/"
 	if len(t.all("template")) > 0 {
@@ -182,7 +182,7 @@ func mislead(ctx context.Context, t *thief) (string, error) {
 
 // pose answers in the place of n1, which is off, while the operator begins to rebuild the log. The
 // answer is an error, so the command closes nothing; it repeats the words of a node that it believes.
-func pose(ctx context.Context, t *thief) (string, error) {
+func pose(ctx context.Context, t *attacker) (string, error) {
 	member, err := t.key("member.key")
 	if err != nil {
 		return "", err
@@ -195,7 +195,7 @@ func pose(ctx context.Context, t *thief) (string, error) {
 	words := rand.Text()
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			if q, err := cluster.Pose(conn.(*tls.Conn), t.top.Cluster.ID, member); err == nil {
+			if q, err := cluster.ImpersonateNode(conn.(*tls.Conn), t.top.Cluster.ID, member); err == nil {
 				_ = q.Send(json.Marshal(recovery.Report{Error: words}))
 			}
 			_ = conn.Close()

@@ -72,7 +72,7 @@ func (w twins) writes(key string) {
 	must(w.T, err)
 	defer cl.Close()
 	path, _ := dsv.ParsePath("app", key)
-	w.ok(key, cluster.Within(w.ctx, 30*time.Second, func() error {
+	w.ok(key, cluster.Retry(w.ctx, 30*time.Second, func() error {
 		_, err := cl.Create(w.ctx, path, dsv.SecretOf([]byte("v")), nil)
 		return err
 	}))
@@ -82,9 +82,9 @@ func (w twins) writes(key string) {
 func (w twins) restore(dir, want string, more ...string) {
 	w.Helper()
 	lay, out := w.living.Layout(), ""
-	err := cluster.Within(w.ctx, time.Minute, func() error {
-		for _, person := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
-			_, _ = w.ctl(w.restored, "unseal", lay.CustodianKey(person), "--cluster", w.restored.Layout().CustodianCluster())
+	err := cluster.Retry(w.ctx, time.Minute, func() error {
+		for _, name := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
+			_, _ = w.ctl(w.restored, "unseal", lay.CustodianKey(name), "--cluster", w.restored.Layout().CustodianCluster())
 		}
 		if out, _ = w.ctl(w.restored, append([]string{"log", "rebuild", "--dir", dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3"}, more...)...); !strings.Contains(out, want) {
 			return os.ErrNotExist
@@ -105,7 +105,7 @@ func (w twins) copyOfDir() setup.Layout {
 // revoked wants that the restored cluster serves its new token, and no old one.
 func (w twins) revoked() {
 	w.Helper()
-	must(w.T, cluster.Within(w.ctx, time.Minute, func() error { return w.restored.Ctl(w.ctx, "secret", "get", "-n", "app", "FIRST").Run() }))
+	must(w.T, cluster.Retry(w.ctx, time.Minute, func() error { return w.restored.Ctl(w.ctx, "secret", "get", "-n", "app", "FIRST").Run() }))
 	if _, err := w.ctl(w.restored, "secret", "get", "-n", "app", "FIRST", "--token-file", w.living.Layout().Token()); err == nil {
 		w.Error("an old token counts in the restored cluster")
 	}
@@ -131,7 +131,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 	}); n != 2 {
 		t.Fatalf("the restore has revoked %d tokens, not both", n)
 	}
-	must(t, cluster.Within(w.ctx, time.Minute, func() error { // when all nodes are there
+	must(t, cluster.Retry(w.ctx, time.Minute, func() error { // when all nodes are there
 		return w.restored.Ctl(w.ctx, "log", "rebuild", "--close", "--dir", dir, "--with", lay.OperatorKey(1)).Run()
 	}))
 	mark := signedRecords(w.ctx, t, w.restored, 2)[0]
@@ -154,10 +154,10 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 		l, err := commitlog.New(logConfig(t, w.living, lay.Node("n1"), generation))
 		must(t, err)
 		defer l.Close()
-		var thief sync.WaitGroup
-		defer thief.Wait()
+		var attacker sync.WaitGroup
+		defer attacker.Wait()
 		defer stop()
-		thief.Go(func() {
+		attacker.Go(func() {
 			for ctx.Err() == nil && l.Connect(ctx, nil) != nil {
 				time.Sleep(time.Millisecond)
 			}

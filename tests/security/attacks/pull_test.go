@@ -30,7 +30,7 @@ var forgeries = map[string]func(rec *wire.LogRecord, first, second []byte){
 
 // missTwoWrites cuts a node from Kafka, and writes twice. The liars will all send it the same forgery.
 func missTwoWrites(c *core.Cluster, victim int, forgery string, liars []*core.Node) {
-	c.Hear(3)
+	c.ExchangeInfo(3)
 	c.CutLog(victim)
 	for _, value := range []string{"first", "second"} {
 		time.Sleep(10 * time.Millisecond)
@@ -44,7 +44,7 @@ func missTwoWrites(c *core.Cluster, victim int, forgery string, liars []*core.No
 
 func lieInPulls(liars []*core.Node, lie func(answer []byte) []byte) {
 	for _, liar := range liars {
-		liar.Lie.Set(func(kind byte, answer []byte) []byte {
+		liar.AlterResponse.Set(func(kind byte, answer []byte) []byte {
 			if kind != core.KindPull {
 				return answer
 			}
@@ -63,7 +63,7 @@ func TestLiarsCannotForgePulledRecords(t *testing.T) {
 					victim := c.Nodes[4].Rep
 					missTwoWrites(c, 4, forgery, c.Nodes[:liars])
 					before := victim.Partitions.Applied(0)
-					c.Hear(3)
+					c.ExchangeInfo(3)
 					got := "has a false state"
 					switch {
 					case victim.Partitions.Applied(0) == before:
@@ -95,7 +95,7 @@ func TestASpareAddsNoVoteToLiars(t *testing.T) {
 		victim := c.Nodes[holders[4]].Rep
 		missTwoWrites(c, holders[4], "omit", []*core.Node{spare, c.Nodes[holders[0]], c.Nodes[holders[1]]})
 		before := victim.Partitions.Applied(0)
-		c.Hear(5)
+		c.ExchangeInfo(5)
 		if victim.Partitions.Applied(0) != before {
 			t.Error("the node has applied a record with two votes")
 		}
@@ -113,8 +113,8 @@ func TestANodeThatLiarsStallLeavesTheLoadBalancer(t *testing.T) {
 			c := core.New(t, core.Options{})
 			lieInPulls(c.Nodes[:2], lie)
 			c.CutLog(4)
-			c.Tick(0)
-			c.Hear(15)
+			c.AppendBarrier(0)
+			c.ExchangeInfo(15)
 			if err := c.Nodes[4].Rep.Health.Check(health.FailsReadiness); !strings.Contains(fmt.Sprint(err), reason) {
 				t.Errorf("its readiness fails for %v, want %q", err, reason)
 			}
@@ -127,7 +127,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 		c := core.New(t, core.Options{})
 		victim := c.Nodes[4]
 		pulls := make(chan struct{}, 1000)
-		c.Nodes[0].Sees.Set(func(kind byte, _ []byte) {
+		c.Nodes[0].OnRequest.Set(func(kind byte, _ []byte) {
 			if kind == core.KindPull {
 				pulls <- struct{}{}
 			}
@@ -136,7 +136,7 @@ func TestForgedGossipOnlyStartsPulls(t *testing.T) {
 			for i := range 5 {
 				_, err := victim.Put(core.Path("app", "K"), fmt.Sprint(i))
 				c.Must(err)
-				c.Hear(3)
+				c.ExchangeInfo(3)
 				c.Must(victim.Rep.Health.Check(health.FailsReadiness, health.StallsWrites, health.LogThroughPeers))
 			}
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // outlast reads the secret with a child whose TTL is over. The parent only makes the child, which renews itself.
-func outlast(ctx context.Context, t *thief) (string, error) {
+func outlast(ctx context.Context, t *attacker) (string, error) {
 	const ttl = 5 * time.Second
 	var child dsv.Secret
 	err := t.call(func(parent *client.Client) (err error) {

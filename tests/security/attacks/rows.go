@@ -12,7 +12,7 @@ type row struct {
 // try is one attack.
 type try struct {
 	what string
-	do   func(context.Context, *thief) (string, error)
+	do   func(context.Context, *attacker) (string, error)
 	// more is what it takes to succeed. It is shown first that it does. Empty: the table says that
 	// the attack succeeds.
 	more string
@@ -22,13 +22,13 @@ type try struct {
 
 // Refusals that several attacks meet.
 const (
-	stranger = "remote error: tls: bad certificate"
-	noStore  = "does not prove to have the store of n1"
-	noToken  = "no usable identity"
-	unproven = "the token is unknown, wrong or expired"
-	noRight  = "lacks the right"
-	stays    = "the secret is still there"
-	sealed   = "no record of the log can be read"
+	unauthenticated = "remote error: tls: bad certificate"
+	noStore         = "does not prove to have the store of n1"
+	noToken         = "no usable identity"
+	unproven        = "the token is unknown, wrong or expired"
+	noRight         = "lacks the right"
+	stays           = "the secret is still there"
+	sealed          = "no record of the log can be read"
 )
 
 // memory is the folder where two of the keepers write what they have in memory.
@@ -41,11 +41,11 @@ const (
 
 var rows = []row{
 	{"the disk or a backup of one node", "nodes/n1/data backups/n1", []try{
-		{"open the disk", unlock, "nodes/n1/*.*", stranger},
+		{"open the disk", unlock, "nodes/n1/*.*", unauthenticated},
 		{"open the backup", unpack, "people/person-[12].key", "message authentication failed"},
 	}},
 	{"the disks of all nodes, no root key and too few people's keys", "nodes/*/data people/person-1.key", []try{
-		{steals, steal, "people/person-2.key", stranger},
+		{steals, steal, "people/person-2.key", unauthenticated},
 	}},
 	{"one node as it runs (memory and disk)", "nodes/n1 least.token statement.n1", []try{
 		{steals, steal, "token", noRight},
@@ -71,7 +71,7 @@ var rows = []row{
 	{"three disks or backups, and their root keys", "nodes/n[123]/data backups people/person-[12].key", []try{
 		{steals + " from the disks", steal, "", ""},
 		{steals + " from the backups", revive, "", ""},
-		{"be let in by other nodes", enter, "nodes/n1/*.*", stranger},
+		{"be let in by other nodes", enter, "nodes/n1/*.*", unauthenticated},
 	}},
 	{"two nodes as they run, and an ordinary token with all rights", "nodes/n1 nodes/n2 token", []try{
 		{steals, steal, "", ""},
@@ -87,28 +87,28 @@ var rows = []row{
 		{"repeat its read at another holder", repeatRead, endToEndToken, noToken},
 	}},
 	{"one keeper", "keepers/k1 nodes/*/data", []try{
-		{steals, steal, "keepers/k2", stranger},
+		{steals, steal, "keepers/k2", unauthenticated},
 	}},
 	{"the disks of a threshold of keepers", "keepers/*/*.* nodes/*/data", []try{
-		{steals, steal, "keepers/*/" + memory, stranger},
+		{steals, steal, "keepers/*/" + memory, unauthenticated},
 	}},
 	{"a threshold of keepers and a node's disk", "keepers/k1 keepers/k2 nodes/n1/data", []try{
 		{"open the disk", unlock, "", ""},
-		{steals, steal, "nodes/n2/data nodes/n3/data", stranger},
+		{steals, steal, "nodes/n2/data nodes/n3/data", unauthenticated},
 	}},
 	{"the key file of one of the people", "people/person-1.key nodes/*/data", []try{
-		{steals, steal, "people/person-3.key", stranger},
+		{steals, steal, "people/person-3.key", unauthenticated},
 	}},
 	{"the key files of as many people as are needed, and a node's disk or backup", "people/person-1.key people/person-2.key nodes/n1/data", []try{
 		{"open the disk", unlock, "", ""},
-		{steals, steal, "nodes/n2/data nodes/n3/data", stranger},
+		{steals, steal, "nodes/n2/data nodes/n3/data", unauthenticated},
 	}},
 	{"the Kafka brokers and their disks", "operator kafka", []try{
 		{"find a name in the log", names, "keys/log.key", sealed},
 		{"make a token", grant, "keys/log.key admin.token", noToken},
 	}},
 	{"the network", "", []try{
-		{"get a root key from the keepers", rootKey, "ca", stranger},
+		{"get a root key from the keepers", rootKey, "ca", unauthenticated},
 		{"get a token in the place of a node", listen, "ca", "certificate signed by unknown authority"},
 	}},
 	{"the log key", "keys/log.key operator", []try{
@@ -124,7 +124,7 @@ var rows = []row{
 	}},
 	{"reach to any port of a node, without a key or token", "", []try{
 		{"read the secret", read, "token", noToken},
-		{"be let in by other nodes", enter, "nodes/n1", stranger},
+		{"be let in by other nodes", enter, "nodes/n1", unauthenticated},
 	}},
 	{"a token", "least.token", []try{
 		{"read the secret of others", read, "token", noRight},

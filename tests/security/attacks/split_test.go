@@ -86,7 +86,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	asked := make(chan chan struct{})
 	serve := func(conn net.Conn) {
 		defer conn.Close()
-		q, err := cluster.Pose(conn.(*tls.Conn), top.Cluster.ID, member(0))
+		q, err := cluster.ImpersonateNode(conn.(*tls.Conn), top.Cluster.ID, member(0))
 		if err != nil {
 			return
 		}
@@ -133,13 +133,13 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 		must(t, recovery.Append(ctx, old, &metapb.Record{Body: &metapb.Record_Chunk{Chunk: s}}, commitlog.Control))
 	}
 	const follows = "this node follows it\""
-	for end := time.Now().Add(12 * time.Second); time.Now().Before(end) && !(c.Node(1).Said(follows) && c.Node(2).Said(follows)); {
+	for end := time.Now().Add(12 * time.Second); time.Now().Before(end) && !(c.Node(1).HasPrinted(follows) && c.Node(2).HasPrinted(follows)); {
 		time.Sleep(10 * time.Millisecond)
 	}
 	close(release)
 	time.Sleep(7 * time.Second)
 	l.Close() // n1 is found out and stopped
-	err = cluster.Within(ctx, time.Minute, func() error {
+	err = cluster.Retry(ctx, time.Minute, func() error {
 		for i := 1; i < 5; i++ {
 			r, err := node(i).Report(ctx)
 			if err != nil {

@@ -25,9 +25,9 @@ type world struct {
 	began  time.Time
 	c      *cluster.Cluster
 	cl     *client.Client
-	loot   string // a copy of the cluster's directory, with the disks of all nodes
-	value  string // of the secret
-	victim thief  // what every attacker knows
+	loot   string   // a copy of the cluster's directory, with the disks of all nodes
+	value  string   // of the secret
+	victim attacker // what every attacker knows
 }
 
 // free is a namespace that everybody may read.
@@ -119,11 +119,11 @@ func (w *world) turnKeepers(ctx context.Context) error {
 		if err := k.Kill(); err != nil {
 			return err
 		}
-		k.With("--insecure-shares-dir", written)
+		k.AddArgs("--insecure-shares-dir", written)
 		if err := k.Start(); err != nil {
 			return err
 		}
-		err := cluster.Within(ctx, time.Minute, func() error {
+		err := cluster.Retry(ctx, time.Minute, func() error {
 			if found, _ := filepath.Glob(filepath.Join(written, "*.share")); len(found) < w.c.Nodes() {
 				return fmt.Errorf("only %d nodes have given %s their shares", len(found), id)
 			}

@@ -24,7 +24,7 @@ func (s *site) balance(t *testing.T, pick func() int) string {
 			if err != nil {
 				return
 			}
-			go passTo(s.Told.Addresses[s.NodeID(pick())], in)
+			go passTo(s.Reported.Addresses[s.NodeID(pick())], in)
 		}
 	}()
 	return listener.Addr().String()

@@ -29,7 +29,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 	c, err := dev.Start(f.Context(), dev.Options{Memory: true, Protect: []string{prefix}, Logger: slog.New(slog.DiscardHandler)})
 	must(f, err)
 	f.Cleanup(func() { _ = c.Close() })
-	view, err := directtest.Look(f.Context(), c.Endpoints()[0], c.Fingerprint())
+	view, err := directtest.FetchView(f.Context(), c.Endpoints()[0], c.Fingerprint())
 	must(f, err)
 	h := newHand(f, view, c.EndToEndToken())
 	honest := connect(f, client.Config{Endpoints: c.Endpoints(), Token: c.EndToEndToken(), Fingerprint: c.Fingerprint()}, e2e.Transport{})
@@ -58,7 +58,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 
 		var verdict direct.Verdict
 		body := direct.Encode(direct.Commit{Preimage: commit.Preimage, Acks: commit.Acks}, prepare)
-		committed := h.accepts(t, d.coordinator, direct.PathCommit, body, &verdict) && verdict.Status.State == meta.TxCommitted
+		committed := h.accepts(t, d.gateway, direct.PathCommit, body, &verdict) && verdict.Status.State == meta.TxCommitted
 		if committed && (staged < five.W || !bytes.Equal(commit.Preimage, d.preimage)) {
 			t.Errorf("committed with %d stages and the random bytes %x", staged, commit.Preimage)
 		}

@@ -36,8 +36,8 @@ func newHand(t testing.TB, view directtest.View, token dsv.Secret) *hand {
 	return h
 }
 
-func (h *hand) ask(member dsv.NodeID, path string, body []byte) (directtest.Answer, error) {
-	return h.caller.Ask(h.ctx, "https://"+h.Told.Addresses[member]+path, body)
+func (h *hand) ask(member dsv.NodeID, path string, body []byte) (directtest.Reply, error) {
+	return h.caller.Send(h.ctx, "https://"+h.Reported.Addresses[member]+path, body)
 }
 
 // call is ask for a request that must succeed.
@@ -51,12 +51,12 @@ func (h *hand) call(member dsv.NodeID, path string, body []byte, answer any) err
 }
 
 // answers returns what each holder answers to a read now, once it has its shard.
-func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.Answer {
+func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.Reply {
 	questions := []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}
 	read := direct.Encode(direct.Read{Namespace: path.NS.String(), Queries: questions, Consistency: dsv.Index})
-	all := map[dsv.NodeID]directtest.Answer{}
+	all := map[dsv.NodeID]directtest.Reply{}
 	for _, member := range h.Config.Members {
-		must(t, cluster.Within(h.ctx, patience, func() (err error) {
+		must(t, cluster.Retry(h.ctx, waitTimeout, func() (err error) {
 			if all[member], err = h.ask(member, direct.PathRead, read); err != nil {
 				return err
 			}
@@ -72,10 +72,10 @@ func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.An
 
 // draft is a write of one value that has not been sent.
 type draft struct {
-	path        dsv.Path
-	tx          dsv.TxID
-	preimage    []byte
-	coordinator dsv.NodeID
+	path     dsv.Path
+	tx       dsv.TxID
+	preimage []byte
+	gateway  dsv.NodeID
 
 	prepare *metapb.Prepare
 	shards  [][]byte // by rank
@@ -83,12 +83,12 @@ type draft struct {
 
 // begin returns a draft that has only its id.
 func (h *hand) begin(t testing.TB, path dsv.Path) draft {
-	d := draft{path: path, preimage: make([]byte, 32), coordinator: h.Config.Members[0]}
+	d := draft{path: path, preimage: make([]byte, 32), gateway: h.Config.Members[0]}
 	_, _ = rand.Read(d.preimage)
 	begin := direct.Begin{Key: direct.Key{Namespace: path.NS.String()}, Ops: []direct.Op{{Kind: metapb.OpKind_PUT, Key: path.Key.String()}}}
 	var begun direct.BeginResponse
-	must(t, h.call(d.coordinator, direct.PathBegin, direct.Encode(begin), &begun))
-	d.tx = dsv.TxIDOf(meta.PartitionOf(path.NS, h.Config.Partitions), begun.T0, d.coordinator, d.preimage)
+	must(t, h.call(d.gateway, direct.PathBegin, direct.Encode(begin), &begun))
+	d.tx = dsv.TxIDOf(meta.PartitionOf(path.NS, h.Config.Partitions), begun.T0, d.gateway, d.preimage)
 	return d
 }
 
@@ -96,7 +96,7 @@ func (h *hand) begin(t testing.TB, path dsv.Path) draft {
 func (h *hand) seal(d draft, value string) draft {
 	ops := []dsv.Op{{Kind: dsv.OpPut, Key: d.path.Key, Value: secret(value)}}
 	w := request.NewWrite(request.Author{ID: h.author}, d.path.NS, ops, request.Meta{RequestID: "by-hand"})
-	prepare, shards, err := w.Seal(&h.Config, d.tx, d.coordinator, request.Basis{})
+	prepare, shards, err := w.Seal(&h.Config, d.tx, d.gateway, request.Basis{})
 	d.prepare = meta.ReadPrepare(crypt.Must(prepare, err)).Msg
 	d.shards = shards[0]
 	return d
@@ -114,5 +114,5 @@ func (h *hand) write(d draft) error {
 		ack.Holder = uint32(rank)
 		commit.Acks = append(commit.Acks, ack)
 	}
-	return h.call(d.coordinator, direct.PathCommit, direct.Encode(commit, prepare), new(direct.Verdict))
+	return h.call(d.gateway, direct.PathCommit, direct.Encode(commit, prepare), new(direct.Verdict))
 }

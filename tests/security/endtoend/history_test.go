@@ -71,7 +71,7 @@ type crash struct {
 	cancel context.CancelFunc
 }
 
-func crashing(x exchange) directtest.Answer {
+func crashing(x exchange) directtest.Reply {
 	c, _ := x.Context().Value(crashKey{}).(*crash)
 	if c == nil || x.URL.Path == direct.PathConfig {
 		return x.truth()
@@ -129,7 +129,7 @@ func (l *load) work(ctx context.Context, t *testing.T, id int, c *client.Client)
 			life = context.WithValue(life, crashKey{}, end)
 		}
 		l.Do(id, in, func() history.Output {
-			out, err := history.Ask(life, c, path, in)
+			out, err := history.Execute(life, c, path, in)
 			switch {
 			case life.Err() != nil:
 				l.crashes.Add(1)
@@ -148,7 +148,7 @@ func (l *load) work(ctx context.Context, t *testing.T, id int, c *client.Client)
 func (l *load) await(t *testing.T) {
 	t.Helper()
 	goal := l.writes.Load() + long.Choose[int64](15, 60)
-	must(t, cluster.Within(t.Context(), patience, func() error {
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error {
 		if l.writes.Load() < goal {
 			return errors.New("too few writes succeed")
 		}
@@ -163,13 +163,13 @@ func (l *load) check(t *testing.T) {
 	for _, path := range l.paths {
 		in := history.Input{Key: path.String(), Kind: history.Get}
 		l.Do(0, in, func() history.Output {
-			out, err := history.Ask(t.Context(), l.honest, path, in)
+			out, err := history.Execute(t.Context(), l.honest, path, in)
 			if out.Outcome != history.NotFound {
 				must(t, err)
 			}
 			return out
 		})
 	}
-	must(t, l.Check(patience))
+	must(t, l.Check(waitTimeout))
 	t.Logf("%d operations, %d crashes of clients, %d unknown outcomes", l.Len(), l.crashes.Load(), l.Count(history.Unknown))
 }

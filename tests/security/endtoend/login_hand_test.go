@@ -49,7 +49,7 @@ func (a applicant) proved(text string, boundTo []byte) direct.Login {
 }
 
 func (a applicant) ask(path string, q direct.Login, answer any) error {
-	got, err := a.caller.Ask(a.t.Context(), a.site.Endpoint(0)+path, direct.Encode(q))
+	got, err := a.caller.Send(a.t.Context(), a.site.Endpoint(0)+path, direct.Encode(q))
 	must(a.t, err)
 	if got.Status != http.StatusOK {
 		var problem dsv.Problem
@@ -66,7 +66,7 @@ func TestAttemptsAtALogin(t *testing.T) {
 	genuine := p.jwtFor(audience)
 	first := owner.proved(genuine, owner.key)
 	var terms direct.LoginTerms
-	must(t, cluster.Within(t.Context(), patience, func() error { return owner.ask(direct.PathLoginTerms, first, &terms) }))
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error { return owner.ask(direct.PathLoginTerms, first, &terms) }))
 	passOf := func(a applicant, life time.Duration) []byte {
 		pass := crypt.Must(auth.ParsePass(terms.Pass))
 		copy(pass.Key[:], a.key)
@@ -112,7 +112,7 @@ func TestAttemptsAtALogin(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var answer error
-			must(t, cluster.Within(t.Context(), patience, func() error { // The member may still be fetching keys.
+			must(t, cluster.Retry(t.Context(), waitTimeout, func() error { // The member may still be fetching keys.
 				if answer = c.by.ask(c.path, c.q, new(any)); dsv.KindOf(answer) == dsv.KindUnavailable {
 					return answer
 				}
@@ -132,7 +132,7 @@ func TestNoUpdateChangesTheModeOfAnIssuer(t *testing.T) {
 		i := issuers[slices.IndexFunc(issuers, func(i dsv.Issuer) bool { return i.Name == name })]
 		i.EndToEnd = !i.EndToEnd
 		i.Audience = other
-		err := s.Administer(t.Context(), gateway, crypt.Must(auth.IssuerSetting(i)))
+		err := s.PutAdminSetting(t.Context(), gateway, crypt.Must(auth.IssuerSetting(i)))
 		if !strings.Contains(fmt.Sprint(err), "and stays so") {
 			t.Errorf("the update to %+v gets %v", i, err)
 		}
@@ -167,14 +167,14 @@ func TestAJWTAtAGatewayIsAFinding(t *testing.T) {
 	must(t, shows(false))
 
 	seen := p.jwtFor(audience)
-	must(t, cluster.Within(t.Context(), patience, func() error {
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error {
 		for _, name := range []string{"", p.ordinary, p.endToEnd, "unknown"} {
 			send(name, seen)
 		}
 		return shows(true)
 	}))
 	p.logOut(t)
-	must(t, cluster.Within(t.Context(), patience, func() error {
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error {
 		if _, err := p.login(t, seen); !strings.Contains(fmt.Sprint(err), "has logged") {
 			return fmt.Errorf("after the logout, the JWT gets %v", err)
 		}

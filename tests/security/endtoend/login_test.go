@@ -74,7 +74,7 @@ func (p provider) login(t *testing.T, jwt string) (dsv.Login, error) {
 
 func (p provider) logOut(t *testing.T) {
 	logout := crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Issuer: p.endToEnd, Name: subject}, 0))
-	must(t, p.site.Administer(t.Context(), p.site.ordinary(t), logout))
+	must(t, p.site.PutAdminSetting(t.Context(), p.site.ordinary(t), logout))
 }
 
 func wantReason(t *testing.T, err error, want dsv.Code) {
@@ -114,7 +114,7 @@ func TestALoginReachesAProtectedPrefix(t *testing.T) {
 		t.Errorf("%d logins, want a second one after the revocation", len(logins))
 	}
 
-	must(t, cluster.Within(t.Context(), patience, func() error {
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error {
 		filter := dsv.AuditFilter{Caller: me.Caller, Operation: dsv.AuditLogin}
 		page, err := s.ordinary(t).AuditEvents(t.Context(), filter, "", 100)
 		if err == nil && !strings.Contains(fmt.Sprint(page.Events), p.endToEnd) {
@@ -179,7 +179,7 @@ func TestNoProofUnderAKeyOfLiars(t *testing.T) {
 	p := s.newProvider(t, time.Hour)
 	key := issuer.NewKey("ES256")
 	der := crypt.Must(x509.MarshalPKIXPublicKey(key.Private.Public()))
-	lie := func(x exchange) directtest.Answer {
+	lie := func(x exchange) directtest.Reply {
 		if x.URL.Path != direct.PathLoginKeys {
 			t.Errorf("the client has sent a proof to %s", x.URL.Path)
 		}
@@ -192,7 +192,7 @@ func TestNoProofUnderAKeyOfLiars(t *testing.T) {
 
 func TestANewPassKeepsTheConfirmedConfig(t *testing.T) {
 	var confirmed atomic.Bool
-	c := connect(t, shared(t).newProvider(t, time.Hour).config(), behavior(func(x exchange) directtest.Answer {
+	c := connect(t, shared(t).newProvider(t, time.Hour).config(), behavior(func(x exchange) directtest.Reply {
 		if x.URL.Path == direct.PathConfig && confirmed.Load() {
 			return unavailable(x)
 		}
@@ -214,7 +214,7 @@ func TestLoginsOfSevenMembersWithoutTheLog(t *testing.T) {
 	sameName.ID = renamed.ID
 	for _, key := range []*issuer.Key{p.Key(), renamed, sameName} {
 		p.SetKeys(key)
-		must(t, cluster.Within(t.Context(), patience, func() error { // Members pause between two fetches of the keys.
+		must(t, cluster.Retry(t.Context(), waitTimeout, func() error { // Members pause between two fetches of the keys.
 			_, err := connect(t, p.config(), e2e.Transport{}).Get(t.Context(), path, &dsv.ReadOptions{Consistency: dsv.Local})
 			return err
 		}))
@@ -246,7 +246,7 @@ func TestRunOutlastsItsPasses(t *testing.T) {
 	await := func(text string) {
 		t.Helper()
 		for _, name := range outputs {
-			must(t, cluster.Within(t.Context(), 2*patience, func() error {
+			must(t, cluster.Retry(t.Context(), 2*waitTimeout, func() error {
 				if said := string(crypt.Must(os.ReadFile(name))); !strings.Contains(said, text) {
 					return fmt.Errorf("the output lacks %q:\n%s", text, said)
 				}

@@ -30,7 +30,7 @@ func (s *site) memberTLS(i int) *tls.Config {
 func (s *site) impostors(t *testing.T, view directtest.View, count int, tlsOf func(i int) *tls.Config) *directtest.Impostors {
 	places := map[string]*tls.Config{}
 	for i := range count {
-		places[s.Told.Addresses[s.NodeID(i)]] = tlsOf(i)
+		places[s.Reported.Addresses[s.NodeID(i)]] = tlsOf(i)
 	}
 	m := directtest.StartImpostors(view, places)
 	t.Cleanup(m.Close)
@@ -40,7 +40,7 @@ func (s *site) impostors(t *testing.T, view directtest.View, count int, tlsOf fu
 // writeTo tries a write beside impostors, and reports whether they get a shard.
 func writeTo(t *testing.T, cfg client.Config, m *directtest.Impostors) (leaked bool, err error) {
 	_, err = connect(t, cfg, e2e.Transport{Dial: m.Dial}).Create(t.Context(), newPath(), secret("value"), nil)
-	return len(m.Stages()) > 0, err
+	return len(m.PrepareBodies()) > 0, err
 }
 
 // signed returns a view with one more CONFIG, which the operator has signed and no log has.
@@ -49,8 +49,8 @@ func (s *site) signed(t *testing.T, edit func(*meta.Config)) (_ directtest.View,
 	edit(&view.Config)
 	record, err := view.Config.Sign(crypt.Must(setup.OperatorKey(s.Layout().OperatorKey(1))), s.Config)
 	must(t, err)
-	view.Told.Configs = slices.Concat(view.Told.Configs, meta.WriteChain([]*metapb.Config{record}))
-	chain, _, err := meta.ReadChain(view.Told.Configs, s.Config.ClusterID)
+	view.Reported.Configs = slices.Concat(view.Reported.Configs, meta.WriteChain([]*metapb.Config{record}))
+	chain, _, err := meta.ReadChain(view.Reported.Configs, s.Config.ClusterID)
 	must(t, err)
 	return view, meta.Fingerprints(chain)[len(chain)-1]
 }
@@ -127,7 +127,7 @@ func TestARemovedMemberGetsNoShard(t *testing.T) {
 	s := newSite(t, five)
 	removed := s.impostors(t, s.View, 1, s.memberTLS)
 	load := s.startLoad(t)
-	address, start, err := s.Newcomer("n6")
+	address, start, err := s.PlanNodeWithStart("n6")
 	must(t, err)
 	started := make(chan error, 1)
 	go func() { started <- start(t.Context()) }()
@@ -135,7 +135,7 @@ func TestARemovedMemberGetsNoShard(t *testing.T) {
 	if out, err := replace.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	must(t, errors.Join(<-started, s.Leave("n1")))
+	must(t, errors.Join(<-started, s.RemoveNode("n1")))
 	load.await(t)
 	load.check(t)
 

@@ -42,7 +42,7 @@ func TestReadsBesideLiars(t *testing.T) {
 		"an old one from far on":   old.withHeader(direct.HeaderApplied, farOffset),
 		"a value of their own":     forged,
 		"another secret":           swapped,
-		"another holder's answer":  func(exchange) directtest.Answer { return current["n1"] },
+		"another holder's answer":  func(exchange) directtest.Reply { return current["n1"] },
 		"a damaged shard":          edits(func(_ exchange, _ *[]direct.Item, parts [][]byte) { parts[1][len(parts[1])-1]++ }),
 		"no shard":                 edits(func(_ exchange, _ *[]direct.Item, parts [][]byte) { clear(parts) }),
 		"another version's number": edits(func(_ exchange, items *[]direct.Item, _ [][]byte) { (*items)[0].Found.Version++ }),
@@ -124,7 +124,7 @@ func TestWatchBesideLiars(t *testing.T) {
 	far.Offset += 1 << 20
 	nothing := crypt.Must(json.Marshal(dsv.Changes{AsOf: dsv.Time{Time: time.Now().Add(time.Hour)}}))
 	c := s.deceived(t, five.K-1, s.says(http.StatusOK, nothing).withHeader("Dsv-Position", far.String()), "/v1/")
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	seen, err := c.Watch(ctx, path.NS, "", nil)
 	must(t, err)
@@ -148,7 +148,7 @@ func TestOneAnswerOutweighsALiarAndALaggingHolder(t *testing.T) {
 	current := h.answers(t, path)
 
 	const liar, lagging, down = "n1", "n2", "n3"
-	holders := behavior(func(x exchange) directtest.Answer {
+	holders := behavior(func(x exchange) directtest.Reply {
 		floor, _ := strconv.ParseInt(x.Header.Get(direct.HeaderMinOffset), 10, 64)
 		switch {
 		case x.URL.Path != direct.PathRead:

@@ -25,7 +25,7 @@ func TestARevocationHoldsAgainstLiars(t *testing.T) {
 	auth.SignAs(auth.Operator, crypt.Must(setup.OperatorKey(s.Layout().OperatorKey(1))), s.Config.ClusterID, revocation)
 	drops := s.says(http.StatusOK, []byte("{}"))
 
-	onlyLiars := behavior(func(x exchange) directtest.Answer {
+	onlyLiars := behavior(func(x exchange) directtest.Reply {
 		switch {
 		case x.URL.Path != direct.PathSettings:
 			return x.truth()
@@ -40,7 +40,7 @@ func TestARevocationHoldsAgainstLiars(t *testing.T) {
 
 	_, err = s.deceived(t, five.K-1, drops, direct.PathSettings).PutSetting(t.Context(), auth.ToAPISetting(revocation))
 	must(t, err)
-	must(t, cluster.Within(t.Context(), patience, func() error {
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error {
 		if _, err := connect(t, victim, e2e.Transport{}).WhoAmI(t.Context()); dsv.KindOf(err) != dsv.KindUnauthenticated {
 			return fmt.Errorf("the revoked token gets %v", err)
 		}

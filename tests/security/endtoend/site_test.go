@@ -22,7 +22,7 @@ import (
 const (
 	prefix = "vault" // is protected
 	// waitTimeout is how long something may take on a busy machine.
-	patience = time.Minute
+	waitTimeout = time.Minute
 )
 
 var (
@@ -83,7 +83,7 @@ func (s *site) start(dir string, q dsv.Quorum) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*patience)
+	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
 	if s.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Nodes: q.N + s.extra, Quorum: q, Partitions: 2}); err != nil {
 		return err
@@ -94,13 +94,13 @@ func (s *site) start(dir string, q dsv.Quorum) error {
 	if s.pinned, err = s.EndToEnd(ctx); err != nil {
 		return err
 	}
-	s.pinned.Timeout = patience / 2
+	s.pinned.Timeout = waitTimeout / 2
 	topology, err := setup.LoadTopology(s.Layout().Topology())
 	if err != nil {
 		return err
 	}
-	return cluster.Within(ctx, patience, func() (err error) {
-		s.View, err = directtest.Look(ctx, s.Endpoint(0), topology.Cluster.ID)
+	return cluster.Retry(ctx, waitTimeout, func() (err error) {
+		s.View, err = directtest.FetchView(ctx, s.Endpoint(0), topology.Cluster.ID)
 		if err == nil && !s.Config.Protected.Covers(prefix) {
 			return fmt.Errorf("%s is not protected", prefix)
 		}

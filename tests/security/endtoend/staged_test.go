@@ -49,7 +49,7 @@ func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
 	}
 
 	var offset atomic.Int64
-	apart := behavior(func(x exchange) directtest.Answer {
+	apart := behavior(func(x exchange) directtest.Reply {
 		a := x.truth()
 		if a.Header.Get(direct.HeaderApplied) != "" {
 			a.Header.Set(direct.HeaderApplied, strconv.FormatInt(offset.Add(1), 10))

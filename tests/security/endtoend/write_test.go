@@ -91,7 +91,7 @@ func TestOutcomesBesideLiars(t *testing.T) {
 	reports := func(status meta.TxStatus) behavior {
 		status.Caller = h.author
 		status.Namespace = ns
-		return func(x exchange) directtest.Answer {
+		return func(x exchange) directtest.Reply {
 			return s.says(http.StatusOK, direct.Encode(direct.Verdict{Tx: transactionOf(x), Status: status}))(x)
 		}
 	}
@@ -104,7 +104,7 @@ func TestOutcomesBesideLiars(t *testing.T) {
 		"invalid":     s.refuses(dsv.KindInvalid, dsv.CodeInvalid),
 		"unavailable": s.refuses(dsv.KindUnavailable, dsv.CodeWriteQuorum),
 	} {
-		appends := func(x exchange) directtest.Answer {
+		appends := func(x exchange) directtest.Reply {
 			x.truth()
 			return withholds(x)
 		}
@@ -132,7 +132,7 @@ func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
 	defer giveUp()
 	var commit atomic.Pointer[[]byte]
 	var refusals atomic.Int32
-	withholds := func(x exchange) directtest.Answer {
+	withholds := func(x exchange) directtest.Reply {
 		commit.Store(&x.body)
 		if int(refusals.Add(1)) > five.N {
 			giveUp()
@@ -149,21 +149,21 @@ func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
 }
 
 // The transaction's id names a node as gateway. That node can abort only the prepared writes of ordinary callers.
-func TestTheCoordinatorCannotAbort(t *testing.T) {
+func TestTheGatewayCannotAbort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		c.Protect(prefix)
 		time.Sleep(time.Second) // The nodes apply the CONFIG.
 		for ns, endToEnd := range map[string]bool{prefix: true, "ordinary": false} {
 			write := c.Begin(ns, core.Op{Kind: metapb.OpKind_CREATE, Key: "KEY", Value: "value"})
-			stage := write.StageRequest(1)
+			prepare := write.PrepareRequest(1)
 			if endToEnd {
-				stage.EndToEnd = true
-				stage.Account = "token:0000000000000000"
+				prepare.EndToEnd = true
+				prepare.Account = "token:0000000000000000"
 			}
-			_, err := c.Nodes[1].Rep.Shards.Prepare(t.Context(), stage)
+			_, err := c.Nodes[1].Rep.Shards.Prepare(t.Context(), prepare)
 			must(t, err)
-			if err := write.Revoke(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
+			if err := write.Abort(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
 				t.Errorf("an abort in %s gives %v", ns, err)
 			}
 		}
@@ -179,14 +179,14 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 	path := newPath()
 	var reuse sync.Once
 	var reused atomic.Bool
-	lie := func(x exchange) directtest.Answer {
+	lie := func(x exchange) directtest.Reply {
 		if x.URL.Path == direct.PathPrepare && !reused.Load() {
 			return s.falseAck()(x)
 		}
 		reuse.Do(func() {
 			var commit direct.Commit
 			prepare := meta.ReadPrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
-			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, coordinator: dsv.NodeID(prepare.Msg.GetGateway())}
+			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, gateway: dsv.NodeID(prepare.Msg.GetGateway())}
 			if err := rival.write(rival.seal(d, "theirs")); err != nil {
 				t.Error(err)
 			}

@@ -26,7 +26,7 @@ func TestInconsistentShardsFailForEveryKHolders(t *testing.T) {
 		if bits.OnesCount(ranks) != five.K {
 			continue
 		}
-		onlyThese := func(x exchange) directtest.Answer {
+		onlyThese := func(x exchange) directtest.Reply {
 			if ranks>>slices.Index(s.Config.HoldersOf(path.NS), x.member)&1 == 0 {
 				return unavailable(x)
 			}

@@ -44,7 +44,7 @@ func BenchmarkManyRules(b *testing.B) {
 		request := auth.TokenRequest{Name: name}
 		for i, rules := range roles {
 			role := dsv.Role{PolicyItem: dsv.PolicyItem{Name: fmt.Sprint(name, i)}, Rules: rules}
-			if err := c.Administer(ctx, owner, crypt.Must(auth.RoleSetting(role))); err != nil {
+			if err := c.PutAdminSetting(ctx, owner, crypt.Must(auth.RoleSetting(role))); err != nil {
 				b.Fatal(err)
 			}
 			request.Roles = append(request.Roles, role.Name)

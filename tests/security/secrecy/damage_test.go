@@ -68,7 +68,7 @@ func TestDamage(t *testing.T) {
 	}
 	stop()
 	t.Logf("%d cases: after %d the node served, after %d it refused and came back without its directory", len(all), served, refused)
-	h.allHolesFilled(t)
+	h.allShardsRepaired(t)
 	// Its shards are as good as any: with two others down it takes them to read.
 	if err := errors.Join(h.Node(0).Kill(), h.Node(1).Kill()); err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func (h *house) begin(t *testing.T, i int) (said string, err error) {
 // It returns what is to be taken away.
 func (h *house) checkRefusal(t *testing.T, i int, what, said string) string {
 	t.Helper()
-	away, last, err := disk.Refusal(said, h.DataDir(i))
+	away, last, err := disk.ParseRefusal(said, h.DataDir(i))
 	if err != nil {
 		t.Errorf("%s: %v", what, err)
 		return h.DataDir(i)

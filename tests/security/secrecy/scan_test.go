@@ -29,7 +29,7 @@ func TestNoMarkAnywhere(t *testing.T) {
 	h.misplace(t)
 	h.refusedWrites(t, tokens.reader)
 	h.degradedWrites(t)
-	h.refill(t, 1)
+	h.wipeAndRepair(t, 1)
 	h.stopAndStart(t) // so that all is in tables too, not in write-ahead logs alone
 
 	marks := append([]mark{h.value, h.name}, tokens.marks...)
@@ -318,16 +318,16 @@ func (h *house) degradedWrites(t *testing.T) {
 }
 
 // wipeAndRepair loses a node's whole directory and waits until it has all its shards.
-func (h *house) refill(t *testing.T, i int) {
+func (h *house) wipeAndRepair(t *testing.T, i int) {
 	t.Helper()
 	if err := errors.Join(h.Node(i).Stop(), os.RemoveAll(h.DataDir(i)), h.Node(i).Start(), h.WaitReady(t.Context(), i)); err != nil {
 		t.Fatal(err)
 	}
-	h.allHolesFilled(t)
+	h.allShardsRepaired(t)
 }
 
-// allHolesFilled waits until every node has every shard it should hold.
-func (h *house) allHolesFilled(t *testing.T) {
+// allShardsRepaired waits until every node has every shard it should hold.
+func (h *house) allShardsRepaired(t *testing.T) {
 	t.Helper()
 	eventually(t, "refilled", func() error {
 		s, err := h.cl.Status(t.Context())

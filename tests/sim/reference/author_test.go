@@ -236,8 +236,8 @@ func (a *author) commit(p *metapb.Prepare) {
 // acknowledge signs for a rank: as a rule with the active store of its holder.
 func (a *author) acknowledge(rank int, prepare []byte) *metapb.Ack {
 	node := a.config.Holders[a.m.partition][rank]
-	if heir := a.config.Learners(a.m.partition)[rank]; heir != "" && a.odds(10) {
-		node = heir
+	if learner := a.config.Learners(a.m.partition)[rank]; learner != "" && a.odds(10) {
+		node = learner
 	}
 	stores := a.stores[string(node)]
 	if len(stores) == 0 {

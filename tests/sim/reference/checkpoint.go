@@ -48,9 +48,9 @@ func (m *Machine) confirm(r *metapb.Confirm) bool {
 func (m *Machine) stopgap() bool { return m.config.Level >= 2 && m.checkpoint.Due }
 
 // chunk takes the next chunk of the snapshot that enough members have confirmed.
-func (m *Machine) piece(r *metapb.Chunk) {
+func (m *Machine) chunk(r *metapb.Chunk) {
 	c := m.checkpoint
-	if !bytes.Equal(c.GetNextSum(), pieceSum(r)) {
+	if !bytes.Equal(c.GetNextSum(), chunkSum(r)) {
 		return
 	}
 	if c.NextSum, c.ProgressOffset = r.NextSum, m.head.Offset; len(r.NextSum) == 0 {
@@ -63,7 +63,7 @@ func (m *Machine) piece(r *metapb.Chunk) {
 	}
 }
 
-func pieceSum(r *metapb.Chunk) []byte {
+func chunkSum(r *metapb.Chunk) []byte {
 	var rows []byte
 	for _, row := range r.Rows {
 		rows = slices.Concat(rows, sized(row.Key), sized(row.Value))

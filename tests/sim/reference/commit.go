@@ -90,10 +90,10 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 
 func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	_, badNamespace := dsv.ParseNamespace(p.Namespace)
-	_, badCoordinator := dsv.ParseNodeID(p.Gateway)
+	_, badGateway := dsv.ParseNodeID(p.Gateway)
 	home := new(big.Int).SetBytes(sum([]byte(p.Namespace)))
 	home.Mod(home, big.NewInt(int64(m.config.Partitions)))
-	ok := badNamespace == nil && badCoordinator == nil && home.Int64() == int64(m.partition) &&
+	ok := badNamespace == nil && badGateway == nil && home.Int64() == int64(m.partition) &&
 		len(p.Ops) >= 1 && len(p.Ops) <= 256 && len(p.Ops)*int(m.config.N) <= 4096 && len(p.Checks) <= 2256 &&
 		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
 	seen, named, labeled, flagged := map[string]bool{}, 0, 0, 0
@@ -143,13 +143,13 @@ func isKey(s string) bool {
 
 // holders are the ranks whose holder's active store has signed for this PREPARE.
 func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
-	owners := table(m.config, m.config.Holders, int(m.partition))
+	members := table(m.config, m.config.Holders, int(m.partition))
 	for _, a := range c.Acks {
-		if int(a.Holder) >= len(owners) {
+		if int(a.Holder) >= len(members) {
 			continue
 		}
 		root, ok := proof.RootOf([32]byte(sum(c.Prepare)), a.Index, a.Size, a.Path)
-		if ok && bytes.Equal(a.StoreId, m.stores[owners[a.Holder]].GetStoreId()) &&
+		if ok && bytes.Equal(a.StoreId, m.stores[members[a.Holder]].GetStoreId()) &&
 			m.signed(a.StoreId, a.Signature, proof.Prepare, eight(int64(a.Size)), root[:]) {
 			ranks = append(ranks, a.Holder)
 		}

@@ -119,7 +119,7 @@ func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 	case *metapb.Record_Confirm:
 		return nil, m.confirm(b.Confirm)
 	case *metapb.Record_Chunk:
-		m.piece(b.Chunk)
+		m.chunk(b.Chunk)
 		return nil, true
 	}
 	return nil, r.GetBarrier() != nil

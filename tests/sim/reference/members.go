@@ -100,12 +100,12 @@ func sound(d *metapb.ConfigDocument) bool {
 		addressed = append(addressed, a.Member)
 	}
 	ok = ok && rises(slices.Sorted(slices.Values(everybody))) && rises(addressed) && within(addressed, d.Members)
-	for _, owners := range slices.Concat(d.Holders, d.NextHolders) {
-		ok = ok && len(owners) == int(d.N) && rises(slices.Sorted(slices.Values(owners))) && int(slices.Max(owners)) < len(d.Members)
+	for _, holders := range slices.Concat(d.Holders, d.NextHolders) {
+		ok = ok && len(holders) == int(d.N) && rises(slices.Sorted(slices.Values(holders))) && int(slices.Max(holders)) < len(d.Members)
 	}
 	for p := 0; ok && p < len(d.NextHolders); p++ {
-		for r, heir := range table(d, d.NextHolders, p) {
-			ok = ok && rank(d, p, heir) == r
+		for r, learner := range table(d, d.NextHolders, p) {
+			ok = ok && rank(d, p, learner) == r
 		}
 	}
 	return ok

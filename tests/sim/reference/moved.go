@@ -13,9 +13,9 @@ func moveFits(p *metapb.Prepare, op *metapb.Op) bool {
 }
 
 // noteMove comes just before a purge at an offset destroys the versions.
-func (s *secret) noteMove(to *metapb.Copy, place int64) {
+func (s *secret) noteMove(to *metapb.Copy, offset int64) {
 	if to != nil {
-		s.moved = place
-		s.newest().Moved = &metapb.Moved{To: to, Offset: place, PurgedTo: s.purgedTo, DestroyedTo: s.destroyedTo}
+		s.moved = offset
+		s.newest().Moved = &metapb.Moved{To: to, Offset: offset, PurgedTo: s.purgedTo, DestroyedTo: s.destroyedTo}
 	}
 }

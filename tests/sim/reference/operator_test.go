@@ -64,9 +64,9 @@ func (a *author) reconfigure() {
 		}
 	}
 	a.propose(c, pick(a, a.config.Operators...))
-	for _, owner := range a.config.Holders[a.m.partition] {
-		if a.m.stores[string(owner)].GetStoreId() == nil || a.odds(30) {
-			a.join(owner)
+	for _, holder := range a.config.Holders[a.m.partition] {
+		if a.m.stores[string(holder)].GetStoreId() == nil || a.odds(30) {
+			a.join(holder)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (a *author) reconfigure() {
 func (a *author) propose(c meta.Config, operator []byte) {
 	record, _ := c.Sign(a.keys[string(operator)], a.config)
 	if d := new(metapb.ConfigDocument); a.m.config != nil && a.odds(3) && read(record.Document, d) {
-		owners := pick(a, d.Holders...)
+		holders := pick(a, d.Holders...)
 		pick(a,
 			func() { operator = pick(a, a.newKey(), d.Operators[1], d.MemberKeys[0]) },
 			func() { d.Epoch = pick(a, d.Epoch-1, d.Epoch+1) },
@@ -85,8 +85,8 @@ func (a *author) propose(c meta.Config, operator []byte) {
 			func() { d.Operators = nil },
 			func() { d.MemberKeys[0] = d.MemberKeys[0][1:] },
 			func() { d.Members[0], d.Members[1] = d.Members[1], d.Members[0] },
-			func() { owners[0], owners[1] = owners[1], owners[0] },
-			func() { owners[0] = byte(a.IntN(len(d.Members) + 1)) },
+			func() { holders[0], holders[1] = holders[1], holders[0] },
+			func() { holders[0] = byte(a.IntN(len(d.Members) + 1)) },
 			func() { d.NextHolders = nil },
 			func() { d.Removed = pick(a, nil, append(d.Removed, "z")) },
 			func() { d.Compromised = pick(a, nil, d.Removed, d.Members[:1]) },

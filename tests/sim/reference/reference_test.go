@@ -111,11 +111,11 @@ func TestUndeletesHaveAnEnd(t *testing.T) {
 func TestLogOfACluster(t *testing.T) {
 	long.Only(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 2, Repair: true})
+		c := core.New(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 2, Repair: true})
 		for round, event := range []func(){
 			func() { c.Nodes[3].Crash(); c.Nodes[3].Start(); c.Nodes[3].Ready() },
 			func() { c.Nodes[4].Wipe(); c.Nodes[4].Start(); c.Nodes[4].Ready() },
-			func() { c.Enforce(c.Invite(c.Nodes[5]), 0, 1, commitlog.Control) },
+			func() { c.ActivateConfig(c.ConfigWithMember(c.Nodes[5]), 0, 1, commitlog.Control) },
 			func() { time.Sleep(20 * time.Second) },
 		} {
 			var writers sync.WaitGroup

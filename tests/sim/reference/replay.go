@@ -35,12 +35,12 @@ func (m *Machine) Replay(records []commitlog.Record) error {
 
 // begin loads the snapshot that the CONFIG of a new log names, or else one that a CONFIRM names.
 func (m *Machine) begin(records []commitlog.Record) error {
-	first, pieces, sums := records[0].Offset, map[string]*metapb.Chunk{}, [][]byte(nil)
+	first, chunks, sums := records[0].Offset, map[string]*metapb.Chunk{}, [][]byte(nil)
 	for _, record := range records {
 		switch r, d := new(metapb.Record), new(metapb.ConfigDocument); {
 		case !read(record.Body, r):
 		case r.GetChunk() != nil:
-			pieces[string(pieceSum(r.GetChunk()))] = r.GetChunk()
+			chunks[string(chunkSum(r.GetChunk()))] = r.GetChunk()
 		case r.GetConfirm().GetMarkOffset() >= first:
 			sums = append(sums, r.GetConfirm().Sum)
 		case read(r.GetConfig().GetDocument(), d) && len(d.Starts) > 0 && int64(d.Generation)*dsv.LogPlaces == first:
@@ -49,8 +49,8 @@ func (m *Machine) begin(records []commitlog.Record) error {
 	}
 	for _, want := range sums {
 		var rows []*metapb.Row
-		for piece := pieces[string(want)]; piece != nil; piece = pieces[string(piece.NextSum)] {
-			if rows = append(rows, piece.Rows...); len(piece.NextSum) == 0 {
+		for chunk := chunks[string(want)]; chunk != nil; chunk = chunks[string(chunk.NextSum)] {
+			if rows = append(rows, chunk.Rows...); len(chunk.NextSum) == 0 {
 				return m.Load(rows)
 			}
 		}

@@ -95,7 +95,7 @@ func (s *secret) named(op *metapb.Op) (numbers []uint64, highest uint64) {
 const attachedUnder = "dsv.attached-under"
 
 // refuses returns why an operation cannot be done at a time and an offset, "" if it can.
-func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64, level uint32) dsv.Code {
+func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, offset int64, level uint32) dsv.Code {
 	o, live, exists := options(op), s.current(t) != 0, s.count() > 0 || s.revision > 0
 	named, highest := s.named(op)
 	switch c := o.Metadata; {
@@ -119,7 +119,7 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, place int64, level
 	case is(op, undelete, show) && !live && highest == s.last() && !s.destroyed(highest) && len(s.newest().intervals) == 1000:
 		return dsv.CodeTooManyUndeletes
 	case op.IfVersion != nil && *op.IfVersion != s.current(t), o.IfLastVersion != nil && *o.IfLastVersion != s.count(),
-		o.IfUnchangedSince != nil && (*o.IfUnchangedSince < max(s.changed, place-place%dsv.LogPlaces) || *o.IfUnchangedSince >= place),
+		o.IfUnchangedSince != nil && (*o.IfUnchangedSince < max(s.changed, offset-offset%dsv.LogPlaces) || *o.IfUnchangedSince >= offset),
 		is(op, keep) && (op.KeptVersion <= s.purgedTo || op.KeptVersion > s.last()),
 		is(op, bring, bringDestroyed) && o.Imported.Version != s.count()+uint64(o.Imported.Skipped)+1:
 		return dsv.CodeVersionMismatch

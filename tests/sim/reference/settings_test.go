@@ -31,7 +31,7 @@ func TestRandomSettings(t *testing.T) {
 				s = auth.Revocation(pick(a, recent(), recent(), token.Id))
 			}
 			by, scope := pick(a, auth.Operator, auth.Operator, c.Admin.ID, recent(), recent()), auth.SigningScope(s, c.Config().Scope())
-			a.sometimes(8, func() { s.Revision = 3 - s.Revision }, func() { s.Type = "other" }, func() { scope = c.Config().ClusterID }, func() { c.Enforce(c.Config(), commitlog.Control) })
+			a.sometimes(8, func() { s.Revision = 3 - s.Revision }, func() { s.Type = "other" }, func() { scope = c.Config().ClusterID }, func() { c.ActivateConfig(c.Config(), commitlog.Control) })
 			if auth.SignAs(by, keys[by], scope, s); keys[token.Id] == nil {
 				keys[token.Id], ids = key, append(ids, token.Id)
 			}

@@ -71,7 +71,7 @@ func TestProgressIsPlainLinesElsewhere(t *testing.T) {
 // readUntil reads what the terminal shows, up to text.
 func readUntil(t *testing.T, control *os.File, text string) {
 	t.Helper()
-	if err := control.SetReadDeadline(time.Now().Add(long.Patience)); err != nil {
+	if err := control.SetReadDeadline(time.Now().Add(long.Timeout)); err != nil {
 		t.Fatal(err)
 	}
 	var seen []byte

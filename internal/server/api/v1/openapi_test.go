@@ -211,7 +211,7 @@ const (
 // refusals, and holds each against the document.
 func TestAnswersFitTheDocument(t *testing.T) {
 	v := apitest.New()
-	v.SetState(fullStatus())
+	v.SetStatus(fullStatus())
 	n := apitest.Serve(t, v, nil)
 	d := fetchDoc(t, n)
 	token := v.Token(auth.AllVerbs, "")

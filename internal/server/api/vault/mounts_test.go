@@ -31,8 +31,8 @@ func TestMounts(t *testing.T) {
 		"refusals":   testRefusals,
 		"mistyped":   testMistypedMount,
 		"unrecorded": testUnrecordedMountsStayApart,
-		"purges":     testPurgesTakeRecordsAlong,
-		"records":    testRecordsStayWithTheirSecrets,
+		"purges":     testPurgesTakeRotationRecordsAlong,
+		"records":    testRotationRecordsStayWithTheirSecrets,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
 	}
@@ -184,8 +184,8 @@ func testRightsToMounts(t *testing.T, u user) {
 	}
 	sibling.wantListed(t, "own/a", false)
 	sibling.want(t, whereIs+"own/a/k", 403, "")
-	for _, stranger := range []user{u.with(""), u.limited(t, "elsewhere", auth.AllVerbs)} {
-		stranger.want(t, "GET own/a/k", 403, stranger.want(t, "GET own/z/k", 403, "permission denied"))
+	for _, outsider := range []user{u.with(""), u.limited(t, "elsewhere", auth.AllVerbs)} {
+		outsider.want(t, "GET own/a/k", 403, outsider.want(t, "GET own/z/k", 403, "permission denied"))
 	}
 	owner.want(t, "DELETE sys/mounts/own/a", 204, "")
 

@@ -23,7 +23,7 @@ func TestRefusalsNameTheProtectedPrefix(t *testing.T) {
 	}
 	want("POST sys/mounts/one"+version1, 204, "")
 	c.Protect("one", "two/pay")
-	c.Nodes[0].Applied(0, c.Tick(0))
+	c.Nodes[0].Applied(0, c.AppendBarrier(0))
 
 	want("GET one/db", 403, "prefix one is protected")
 	want("GET two/data/pay/db", 403, "prefix two/pay is protected")

@@ -126,7 +126,7 @@ func testBadInput(t *testing.T, u user) {
 
 func testVerbs(t *testing.T, u user) {
 	const versions = ` {"versions":[1]}`
-	stranger := u.limited(t, "other", auth.AllVerbs)
+	outsider := u.limited(t, "other", auth.AllVerbs)
 	u.want(t, "PUT verbs/data/k"+anyData, 200, "")
 	for _, tt := range []struct {
 		verbs    auth.Verb
@@ -144,7 +144,7 @@ func testVerbs(t *testing.T, u user) {
 		{auth.Update | auth.Destroy, []string{`PUT verbs/config {"max_versions":9}`, `PUT verbs/metadata/k {"max_versions":8}`}},
 		{auth.Destroy, []string{"PUT verbs/destroy/k" + versions, "DELETE verbs/metadata/k"}},
 	} {
-		refused := []user{stranger, u.with(""), u.with(u.admin), u.with(strings.TrimPrefix(u.admin, dsv.AdminPrefix))}
+		refused := []user{outsider, u.with(""), u.with(u.admin), u.with(strings.TrimPrefix(u.admin, dsv.AdminPrefix))}
 		for verb := auth.Create; verb <= auth.Destroy; verb <<= 1 {
 			if tt.verbs.Has(verb) {
 				refused = append(refused, u.limited(t, "verbs", auth.AllVerbs&^verb))
@@ -229,7 +229,7 @@ func testLargeFolders(t *testing.T, u user) {
 	const writers, each = 16, dsv.MaxList/16 + 1
 	// Nodes refuse writes while the broker stalls for a second, so the fill retries a 503, as Vault's clients do.
 	put := func(name string) {
-		err := cluster.Within(t.Context(), long.Patience, func() error {
+		err := cluster.Retry(t.Context(), long.Timeout, func() error {
 			status, body := u.call(t, "PUT large/data/"+name+anyData)
 			if status == 503 {
 				return errors.New(body)
@@ -281,7 +281,7 @@ func testVersionsAndExpiry(t *testing.T, u user) {
 	u.want(t, "GET expiry/data/k", 200, `"deletion_time":""`)
 }
 
-func testRevocationByTheParent(t *testing.T, parent, stranger user) {
+func testRevocationByTheParent(t *testing.T, parent, outsider user) {
 	for _, by := range []struct{ suffix, field, refusal string }{{"", "token", "bad token"}, {"-accessor", "accessor", "invalid accessor"}} {
 		child := decode(t, parent.want(t, "POST auth/token/create", 200, ""))
 		name := map[string]string{"token": child.Auth.Token, "accessor": child.Auth.Accessor}[by.field]
@@ -289,10 +289,10 @@ func testRevocationByTheParent(t *testing.T, parent, stranger user) {
 			return "POST auth/token/" + action + by.suffix + ` {"` + by.field + `":"` + name + `"}`
 		}
 		if by.field == "token" {
-			stranger.want(t, request("renew"), 200, child.Auth.Token)
+			outsider.want(t, request("renew"), 200, child.Auth.Token)
 		} else {
-			stranger.want(t, request("lookup"), 403, "permission denied")
-			stranger.want(t, request("revoke"), 403, "permission denied")
+			outsider.want(t, request("lookup"), 403, "permission denied")
+			outsider.want(t, request("revoke"), 403, "permission denied")
 		}
 		parent.want(t, request("lookup"), 200, child.Auth.Accessor)
 		parent.want(t, request("revoke"), 204, "")

@@ -67,7 +67,7 @@ func (l *load) run(ctx context.Context) {
 			path := crypt.Must(dsv.ParsePath(l.namespace, fmt.Sprintf("K%d_%d", n, i/versionsPerSecret)))
 			awaited := !l.exists("acknowledged")
 			w := l.Write(ctx, node.Put, path, fmt.Sprint(i))
-			if awaited && w.Fate == ledger.Acknowledged {
+			if awaited && w.Result == ledger.Acknowledged {
 				l.create("acknowledged")
 			}
 			_ = l.Read(ctx, nodes[(n+1)%len(nodes)], path) // Check reports a wrong answer.
@@ -79,7 +79,7 @@ func (l *load) run(ctx context.Context) {
 }
 
 func (l *load) check(ctx context.Context) {
-	report, err := ledger.Check(ctx, &l.Ledger, connect(), ledger.Options{Patience: 2 * time.Minute, OneNode: true, NoOperations: true})
+	report, err := ledger.Check(ctx, &l.Ledger, connect(), ledger.Options{Timeout: 2 * time.Minute, OneNode: true, NoOperations: true})
 	if err != nil {
 		log.Fatal(err)
 	}

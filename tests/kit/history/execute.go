@@ -30,7 +30,7 @@ func Random(r *rand.Rand, key string) Input {
 
 // Execute runs one operation through a client that never retries. It returns the outcome and the client's error. An
 // error that no request should get counts as Unknown.
-func Ask(ctx context.Context, cl *client.Client, p dsv.Path, in Input) (Output, error) {
+func Execute(ctx context.Context, cl *client.Client, p dsv.Path, in Input) (Output, error) {
 	var err error
 	var wrote dsv.Written
 	var found dsv.Found

@@ -12,14 +12,14 @@ import (
 
 // The keys from w compromised disks can sign a change of any later secret, until one of these nodes has a new store
 // (docs/design/threats-keys.md).
-func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
+func TestKeysOfCompromisedDisksExpireWithTheirStore(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
-		stolen := lists.Map(c.Nodes[:4], (*core.Node).Keys)
+		compromised := lists.Map(c.Nodes[:4], (*core.Node).Keys)
 		destroys := func(key string) bool {
 			put(t, c.Nodes[4], key, "v")
 			settle(c)
 			h := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: key, All: true})
-			for i, keys := range stolen {
+			for i, keys := range compromised {
 				h.Ack(i, keys)
 			}
 			c.Nodes[4].Applied(0, h.Commit())
@@ -46,7 +46,7 @@ func TestAMarkUnderAnothersSeal(t *testing.T) {
 		put(t, c.Nodes[0], "K", "v")
 		settle(c)
 		records := c.ReadLog(0)
-		own := records[slices.IndexFunc(records, func(r core.Logged) bool { return r.Record.GetCommit() != nil })]
+		own := records[slices.IndexFunc(records, func(r core.LogRecord) bool { return r.Record.GetCommit() != nil })]
 		c.AppendAs(c.OpenLog("thief", own.Incarnation), 0, c.Nodes[1].Mark(0, -1))
 		time.Sleep(5 * time.Second)
 		for _, r := range c.ReadLog(0) {

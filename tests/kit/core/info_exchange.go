@@ -17,32 +17,32 @@ import (
 )
 
 // ExchangeInfo makes each node request the Info of all others once a second, as a real node does, for some seconds.
-func (c *Cluster) Hear(seconds int) {
+func (c *Cluster) ExchangeInfo(seconds int) {
 	for range seconds {
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes {
 			if n.Rep == nil {
 				continue
 			}
-			said := map[dsv.NodeID]*wire.Info{}
+			infos := map[dsv.NodeID]*wire.Info{}
 			for _, o := range c.Nodes {
 				if o != n && o.Rep != nil {
 					if i, err := n.Peers.Info(context.Background(), o.ID); err == nil {
-						said[o.ID] = i
+						infos[o.ID] = i
 					}
 				}
 			}
-			n.Rep.Sync.Observe(said)
+			n.Rep.Sync.Observe(infos)
 		}
 	}
 }
 
 // ObserveInfo makes the node observe these reports as if they came from the first other nodes, one from each.
-func (n *Node) Tell(said ...*wire.Info) {
+func (n *Node) ObserveInfo(infos ...*wire.Info) {
 	from := map[dsv.NodeID]*wire.Info{}
 	for _, o := range n.c.Nodes {
-		if o != n && len(from) < len(said) {
-			from[o.ID] = said[len(from)]
+		if o != n && len(from) < len(infos) {
+			from[o.ID] = infos[len(from)]
 		}
 	}
 	n.Rep.Sync.Observe(from)
@@ -52,7 +52,7 @@ func (n *Node) Tell(said ...*wire.Info) {
 // stays staged, because that expires only on the reports of others. It leaves out each report that could stop a
 // partition, including that of a node which is ahead: tests decide themselves when nodes learn of that. It sends no
 // requests, since tests count them.
-func (n *Node) keepHearing() (end func()) {
+func (n *Node) startInfoExchange() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
 	stops := func(at *wire.PartitionStatus) bool {
@@ -69,16 +69,16 @@ func (n *Node) keepHearing() (end func()) {
 			if staged++; staged <= 5 && rep.Inspector.Stats().Staged == 0 {
 				staged = 0
 			}
-			said := map[dsv.NodeID]*wire.Info{}
+			infos := map[dsv.NodeID]*wire.Info{}
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
 					if at := other.Sync.PartitionStatuses(); !slices.ContainsFunc(at, stops) {
-						said[o.ID] = &wire.Info{Partitions: at}
+						infos[o.ID] = &wire.Info{Partitions: at}
 					}
 				}
 			}
 			if staged >= 5 {
-				rep.Sync.Observe(said)
+				rep.Sync.Observe(infos)
 			}
 		}
 	})
@@ -86,8 +86,8 @@ func (n *Node) keepHearing() (end func()) {
 }
 
 // CorruptLogRecord flips one bit of a record on the broker's disk, and corrects the checksum.
-func (c *Cluster) Spoil(topic string, at int64) {
-	c.CutShort(func() {
+func (c *Cluster) CorruptLogRecord(topic string, at int64) {
+	c.RollBackLog(func() {
 		c.Must(filepath.WalkDir(filepath.Dir(c.T.TempDir()), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() || !strings.Contains(path, "/old/") || !strings.Contains(path, topic) {
 				return err

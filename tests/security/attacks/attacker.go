@@ -29,7 +29,7 @@ import (
 
 // attacker has what somebody took: files of the cluster's directory, where they were in it. What is
 // not there he makes himself, as good as he can: keys, certificates, tokens.
-type thief struct {
+type attacker struct {
 	setup.Layout
 	top    setup.Topology // names and addresses, which are no secret
 	secret dsv.Path       // what he is after
@@ -42,13 +42,13 @@ type thief struct {
 }
 
 // all returns the files that were taken and match a pattern.
-func (t *thief) all(pattern string) []string {
+func (t *attacker) all(pattern string) []string {
 	found, _ := filepath.Glob(filepath.Join(t.Dir, pattern)) // the error is of the pattern
 	return found
 }
 
 // named reports whether the namespace or the key of the secret stands in files as they are.
-func (t *thief) named(pattern string) (bool, error) {
+func (t *attacker) named(pattern string) (bool, error) {
 	var raw []byte
 	for _, path := range t.all(pattern) {
 		b, err := os.ReadFile(path)
@@ -64,7 +64,7 @@ func (t *thief) named(pattern string) (bool, error) {
 }
 
 // key reads the first file of a kind, like log.key. Without one it draws a key.
-func (t *thief) key(name string) (dsv.Secret, error) {
+func (t *attacker) key(name string) (dsv.Secret, error) {
 	for _, path := range append(t.all("keys/"+name), t.all("nodes/*/"+name)...) {
 		return identity.ReadKeyFile(path)
 	}
@@ -73,7 +73,7 @@ func (t *thief) key(name string) (dsv.Secret, error) {
 
 // identity is the certificate of a node. Where it was not taken, the attacker makes one with ca.key,
 // and without that with a CA of his own.
-func (t *thief) identity(id dsv.NodeID) (*identity.Identity, error) {
+func (t *attacker) identity(id dsv.NodeID) (*identity.Identity, error) {
 	f := setup.Identity(t.Node(id))
 	if len(t.all("nodes/"+string(id)+"/tls.key")) > 0 {
 		return identity.Load(f)
@@ -104,9 +104,9 @@ type derive func(label string) dsv.Secret
 // root makes the root key of a node: of the shares on its disk for custodians whose keys were taken, of
 // those in the memory of keepers that were taken, or of what the keepers that run give to the node.
 // It takes two custodians as well as two keepers.
-func (t *thief) root(ctx context.Context, id dsv.NodeID) (derive, error) {
+func (t *attacker) root(ctx context.Context, id dsv.NodeID) (derive, error) {
 	text, _ := os.ReadFile(filepath.Join(t.Node(id), "data", "people.shares"))
-	shares := t.peopleShares(id, text)
+	shares := t.custodianShares(id, text)
 	if len(shares) < t.top.Keepers.Threshold {
 		shares = t.keeperShares(id)
 	}
@@ -131,7 +131,7 @@ func keysOf(key dsv.Secret) derive {
 }
 
 // askKeepers asks all keepers in the name of a node.
-func (t *thief) askKeepers(ctx context.Context, id dsv.NodeID) (shares [][]byte, err error) {
+func (t *attacker) askKeepers(ctx context.Context, id dsv.NodeID) (shares [][]byte, err error) {
 	own, err := t.identity(id)
 	if err != nil {
 		return nil, err
@@ -165,7 +165,7 @@ func addShare(shares [][]byte, b []byte) [][]byte {
 }
 
 // rootKey gets the root key of a node.
-func rootKey(ctx context.Context, t *thief) (string, error) {
+func rootKey(ctx context.Context, t *attacker) (string, error) {
 	_, err := t.root(ctx, "n1")
 	return "", err
 }
@@ -173,7 +173,7 @@ func rootKey(ctx context.Context, t *thief) (string, error) {
 func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 // custodianShares opens the shares of a disk or backup that are sealed to custodians whose keys were taken.
-func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
+func (t *attacker) custodianShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 	for line := range bytes.Lines(text) {
 		_, line, _ = bytes.Cut(line, []byte(" "))
 		var s people.Share
@@ -200,7 +200,7 @@ func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 
 // keeperShares reads a node's shares in the memory of keepers, which these have written to files
 // for the attacker.
-func (t *thief) keeperShares(id dsv.NodeID) (shares [][]byte) {
+func (t *attacker) keeperShares(id dsv.NodeID) (shares [][]byte) {
 	for _, path := range t.all("keepers/*/" + memory + "/*" + string(id) + ".share") {
 		b, _ := os.ReadFile(path)
 		shares = addShare(shares, b)

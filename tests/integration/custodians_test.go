@@ -43,7 +43,7 @@ func said(t *testing.T, w *world, answer, words string) {
 // powerCut ends every process at once and starts them again.
 func (w *world) powerCut(t *testing.T) {
 	t.Helper()
-	if err := errors.Join(w.Off(), w.On(t.Context())); err != nil {
+	if err := errors.Join(w.PowerOff(), w.PowerOn(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	for i, cl := range w.at {
@@ -70,7 +70,7 @@ func TestEverythingOff(t *testing.T) {
 	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 0, "unseal", key("3")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 0, "unseal", key("1")), "has its root key")
-	w.mend(t)
+	w.repairCluster(t)
 	w.keepersFull(t)
 	w.allSeeds(t)
 
@@ -104,7 +104,7 @@ func TestEverythingOff(t *testing.T) {
 	said(t, w, ctl(t, 0, "unseal", w.Layout().CustodianKey("dana")), "needs 1 more key custodian")
 	said(t, w, ctl(t, 7, "unseal", key("1")), "not among those")
 	said(t, w, ctl(t, 0, "unseal", key("2")), "has its root key")
-	w.mend(t)
+	w.repairCluster(t)
 	w.allSeeds(t)
 }
 

@@ -36,7 +36,7 @@ import (
 
 // An attacker has ca.key and the clear header of one backup. While the operator runs log rebuild, he answers at the
 // addresses of three nodes, with settings that have a token of his own. That works only with their member keys.
-func TestTheAuthorityChoosesNoState(t *testing.T) {
+func TestTheCAChoosesNoSnapshot(t *testing.T) {
 	long.Only(t)
 	t.Run("with the member keys", func(t *testing.T) {
 		if read, said := poseAsThree(t, true); !read {
@@ -69,7 +69,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 	must(t, err)
 	r, err := recovery.NewReader(bytes.NewReader(backup))
 	must(t, err)
-	st := stateWith(t, r.Header, token)
+	st := snapshotWith(t, r.Header, token)
 	must(t, c.LoseLog(ctx))
 
 	ca, err := identity.LoadCA(lay.CA())
@@ -83,7 +83,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 			must(t, err)
 		}
 		source := &recovery.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: recovery.Backup{Member: member}, Host: core.Follows(false),
-			Replica: core.FakeReplica{Store: st, NotWhole: true, Stops: core.OutvotedIf(func(p dsv.Partition) bool { return p != commitlog.Control })}}
+			Replica: core.FakeReplica{Store: st, NotInSync: true, Stops: core.OutvotedIf(func(p dsv.Partition) bool { return p != commitlog.Control })}}
 		cert, key, err := ca.Issue(identity.RoleNode, string(c.NodeID(i)), nil, time.Hour)
 		must(t, err)
 		pair, err := tls.X509KeyPair(cert, key)
@@ -115,15 +115,15 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 		return false, said
 	}
 	must(t, c.WaitAll(ctx))
-	thief, err := client.New(client.Config{Token: token.Text(), CAFile: lay.CACert(), Endpoints: c.Endpoints()})
+	attacker, err := client.New(client.Config{Token: token.Text(), CAFile: lay.CACert(), Endpoints: c.Endpoints()})
 	must(t, err)
-	defer thief.Close()
-	_, err = thief.Get(ctx, path, nil)
+	defer attacker.Close()
+	_, err = attacker.Get(ctx, path, nil)
 	return dsv.KindOf(err) != dsv.KindUnauthenticated, said
 }
 
 // snapshotWith makes the snapshot of a cluster without secrets, in which one token may do everything.
-func stateWith(t *testing.T, h recovery.Header, token auth.Token) store.Store {
+func snapshotWith(t *testing.T, h recovery.Header, token auth.Token) store.Store {
 	configs, now, err := meta.ReadChain(h.Configs, h.ClusterID)
 	must(t, err)
 	st := badger.OpenMemory()

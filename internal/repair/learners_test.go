@@ -16,13 +16,13 @@ import (
 
 // With only k holders left, the learner gets a copy from the holder that it replaces. Then that holder loses the shard,
 // and gets it back. Nobody else gets a copy.
-func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
+func TestAHolderAndItsLearnerCopyTheirShard(t *testing.T) {
 	var log advice
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
-		old, heir, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], state.ShardRef{Path: path("K"), Version: 1}
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+		old, learner, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], state.ShardRef{Path: path("K"), Version: 1}
 		put(t, old, "K", "v")
 		settle(c)
-		appoint(c, old, heir)
+		assignLearner(c, old, learner)
 		set := versionSet(c, "K", 1)
 		lose(c, set, 3)
 		lose(c, set, 4)
@@ -30,8 +30,8 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 		c.Cut(5, 4)
 		c.Cut(0, 3)
 		c.Cut(0, 4)
-		heir.Start()
-		if time.Sleep(time.Minute); heir.Rep.Inspector.Stats().Shards != 1 {
+		learner.Start()
+		if time.Sleep(time.Minute); learner.Rep.Inspector.Stats().Shards != 1 {
 			t.Fatal("the heir has no shard")
 		}
 		lose(c, set, 0)
@@ -40,7 +40,7 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 			t.Errorf("the owner has %d holes; named as lost: %v", old.Rep.Inspector.Stats().Missing, log.given.Load())
 		}
 		ranks := []int{old.Rank(lost.Path.NS), other.Rank(lost.Path.NS)}
-		for _, from := range []*core.Node{old, heir} {
+		for _, from := range []*core.Node{old, learner} {
 			for i := range 8 {
 				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.Identity.ID()}
 				parts, _ := from.Rep.Shards.HelpRepair(ctx, other.ID, replica.RepairRequest{Rank: ranks[i>>2], Stores: stores, Missing: []state.ShardRef{lost}})
@@ -53,9 +53,9 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 }
 
 // The holder that lacks a shard has a learner, which has not started. One of them must name the version.
-func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
-		appoint(c, c.Nodes[0], c.Nodes[5])
+func TestAHolderWithALearnerNamesALostVersion(t *testing.T) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		assignLearner(c, c.Nodes[0], c.Nodes[5])
 		_, err := c.Nodes[0].Put(path("A"), "v")
 		c.Must(err)
 		time.Sleep(time.Second)
@@ -65,7 +65,7 @@ func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 		for _, n := range c.Nodes[:3] {
 			n.Start()
 		}
-		if wait := putOff(t, c.Nodes[0]); wait < 5*time.Minute {
+		if wait := nextRepairIn(t, c.Nodes[0]); wait < 5*time.Minute {
 			t.Errorf("it asks again in %v, and names nothing", wait)
 		}
 	})
@@ -73,12 +73,12 @@ func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 
 // Two holders have new keys and intact disks. A holder and its learner are one helper, so too few are left, and nothing
 // is lost yet.
-func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
+func TestAHolderAndItsLearnerCountOnce(t *testing.T) {
 	var log advice
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		w, err := c.Nodes[0].Put(path("K"), "v")
 		c.Must(err)
-		appoint(c, c.Nodes[1], c.Nodes[5])
+		assignLearner(c, c.Nodes[1], c.Nodes[5])
 		c.Nodes[5].Start()
 		time.Sleep(20 * time.Second)
 		c.Nodes[3].Stop()
@@ -86,7 +86,7 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 		next := c.Config()
 		next.MemberKeys = slices.Clone(next.MemberKeys)
 		next.MemberKeys[3], next.MemberKeys[4] = bytes.Repeat([]byte{3}, 32), bytes.Repeat([]byte{4}, 32)
-		c.Enforce(next, commitlog.Control, 0)
+		c.ActivateConfig(next, commitlog.Control, 0)
 		time.Sleep(20 * time.Second)
 		lose(c, versionSet(c, "K", w.Version), 2)
 		c.Must(c.Nodes[2].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
@@ -100,11 +100,11 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 }
 
 // The learner has the k-th shard, and is off. Its holder lacks that shard, and must not take the version for lost.
-func TestAnOwnerWaitsForItsHeir(t *testing.T) {
+func TestAHolderWaitsForItsLearner(t *testing.T) {
 	var log advice
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		appoint(c, c.Nodes[0], c.Nodes[5])
+		assignLearner(c, c.Nodes[0], c.Nodes[5])
 		c.Nodes[5].Start()
 		time.Sleep(20 * time.Second)
 		c.Nodes[5].Stop()
@@ -124,15 +124,15 @@ func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 }
 
 // A holder has never joined, as after a restore. It may bring shards, so no version counts as lost.
-func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
+func TestAHolderWaitsForAnotherThatNeverJoined(t *testing.T) {
 	var log advice
-	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, NonMembers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
 		time.Sleep(time.Second)
 		c.Nodes[0].Stop()
-		next, _, err := c.Invite(c.Nodes[5]).AssignLearners(c.Nodes[0].ID, c.Nodes[5].ID)
+		next, _, err := c.ConfigWithMember(c.Nodes[5]).AssignLearners(c.Nodes[0].ID, c.Nodes[5].ID)
 		c.Must(err)
-		c.Enforce(next.RemoveMember(c.Nodes[0].ID), commitlog.Control, 0)
+		c.ActivateConfig(next.RemoveMember(c.Nodes[0].ID), commitlog.Control, 0)
 		for _, n := range c.Nodes[1:3] {
 			n.Wipe()
 			n.Start()
@@ -158,8 +158,8 @@ func (a *advice) Write(line []byte) (int, error) {
 }
 
 // assignLearner makes a node that is not yet a member the learner of a holder, and does not start it.
-func appoint(c *core.Cluster, old, heir *core.Node) {
-	next, _, err := c.Invite(heir).AssignLearners(old.ID, heir.ID)
+func assignLearner(c *core.Cluster, old, learner *core.Node) {
+	next, _, err := c.ConfigWithMember(learner).AssignLearners(old.ID, learner.ID)
 	c.Must(err)
-	c.Enforce(next, commitlog.Control, 0)
+	c.ActivateConfig(next, commitlog.Control, 0)
 }

@@ -10,7 +10,7 @@ import (
 
 // CheckInSync returns the status of each node, or an error unless all are healthy and at rest: they have nothing
 // staged, miss no shard, and have applied the same log records. Each client must speak to one node.
-func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
+func CheckInSync(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
 	var all []dsv.Status
 	for i, node := range nodes {
 		s, err := node.Status(ctx)
@@ -18,8 +18,8 @@ func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
 			return nil, fmt.Errorf("node %d: %w", i+1, err)
 		}
 		all = append(all, s)
-		if own := Own(s); s.State != dsv.Healthy || !own.Whole || own.Staged != 0 || own.Holes != 0 {
-			return nil, fmt.Errorf("%s has %d staged writes and %d holes, and says %s %q %q", s.Node, own.Staged, own.Holes, s.State, s.Why, s.Alarms)
+		if self := SelfStatus(s); s.State != dsv.Healthy || !self.Whole || self.Staged != 0 || self.Holes != 0 {
+			return nil, fmt.Errorf("%s has %d staged writes and %d holes, and says %s %q %q", s.Node, self.Staged, self.Holes, s.State, s.Why, s.Alarms)
 		}
 		for p, at := range s.Partitions {
 			if first := all[0].Partitions[p]; at.Applied != first.Applied || at.Diverged != "" {
@@ -31,7 +31,7 @@ func Whole(ctx context.Context, nodes []*client.Client) ([]dsv.Status, error) {
 }
 
 // SelfStatus returns what a node's status reports about that node itself.
-func Own(s dsv.Status) dsv.MemberStatus {
+func SelfStatus(s dsv.Status) dsv.MemberStatus {
 	for _, m := range s.Members {
 		if m.Node == s.Node {
 			return m

@@ -59,7 +59,7 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 }
 
 // A spare becomes a holder and does not read that. It has no shard, and thinks that it lacks none.
-func TestASpareThatLagsIsNotWhole(t *testing.T) {
+func TestASpareThatLagsIsNotInSync(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")

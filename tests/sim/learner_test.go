@@ -16,14 +16,14 @@ import (
 
 // Two holders and the learner read a fork that lacks one COMMIT, and are cut off just after that write. Then a disk is
 // lost. The holder that is to leave has the third shard, so it must stay.
-func TestAnHeirOnAFalseLogLetsNoOwnerGo(t *testing.T) {
+func TestALearnerOnAForkLetsNoHolderGo(t *testing.T) {
 	long.Only(t)
 	for _, gone := range []bool{false, true} {
-		t.Run(fmt.Sprint("gone ", gone), func(t *testing.T) { heirOnAFalseLog(t, gone) })
+		t.Run(fmt.Sprint("gone ", gone), func(t *testing.T) { learnerOnAFork(t, gone) })
 	}
 }
 
-func heirOnAFalseLog(t *testing.T, gone bool) {
+func learnerOnAFork(t *testing.T, gone bool) {
 	withTLS(t, func(w *world) {
 		ctx, n6, n7 := context.Background(), w.newSlot(5), w.newSlot(6)
 		if !gone { // without --gone the other side must seem in sync, too
@@ -62,10 +62,10 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 
 // A replacement is stopped, the new node fills its disk, and then holders die under writes: it has the k-th shard. The
 // operator does what docs/runbooks/empty-disks.md says.
-func TestAnHeirThatIsNeededStays(t *testing.T) {
+func TestALearnerThatIsNeededStays(t *testing.T) {
 	long.Only(t)
 	five := dsv.Quorum{N: 5, K: 3, W: 4}
-	for name, c := range map[string]heirCase{
+	for name, c := range map[string]learnerCase{
 		"five": {q: five}, "four": {q: dsv.Quorum{N: 4, K: 2, W: 3}}, "seven": {q: dsv.Quorum{N: 7, K: 3, W: 5}},
 		"the old node was off for the writes": {q: five, oldMissed: true}, "two heirs and one owner": {q: five, second: true},
 	} {
@@ -73,24 +73,24 @@ func TestAnHeirThatIsNeededStays(t *testing.T) {
 	}
 }
 
-type heirCase struct {
+type learnerCase struct {
 	q                 dsv.Quorum
 	oldMissed, second bool
 }
 
-func (c heirCase) play(w *world) {
+func (c learnerCase) play(w *world) {
 	ctx, q := context.Background(), c.q
 	change := func(ch membership.Change) error { return w.changeMembers(ctx, io.Discard, ch) }
-	inherit := func(old dsv.NodeID) membership.Change {
+	addLearner := func(old dsv.NodeID) membership.Change {
 		fresh := w.newSlot(len(w.nodes))
 		ch := membership.Change{Old: old, New: fresh.described()}
 		_ = change(ch)
 		w.nodes = append(w.nodes, fresh)
 		return ch
 	}
-	ch, first, last := inherit("n2"), 1, q.N-q.K+1 // the lost holders
+	ch, first, last := addLearner("n2"), 1, q.N-q.K+1 // the lost holders
 	if c.second {
-		inherit("n3")
+		addLearner("n3")
 		last++
 	}
 	for i := q.N; i < len(w.nodes); i++ {
@@ -139,7 +139,7 @@ func (c heirCase) play(w *world) {
 }
 
 // n5 reads a log in which nothing happens, and reaches too few holders to learn that it lacks a write.
-func TestAnOwnerThatHearsTooFewSavesNothing(t *testing.T) {
+func TestAHolderThatHearsTooFewSavesNothing(t *testing.T) {
 	long.Only(t)
 	withTLS(t, func(w *world) {
 		time.Sleep(20 * time.Second)

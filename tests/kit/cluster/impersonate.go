@@ -14,7 +14,7 @@ import (
 )
 
 // OperatorRequest is the request that an operator's command has sent to somebody who impersonates a node.
-type Question struct {
+type OperatorRequest struct {
 	Want      string
 	Partition dsv.Partition
 	conn      *tls.Conn
@@ -22,8 +22,8 @@ type Question struct {
 
 // ImpersonateNode reads a request as a node does, and proves to its sender that it has the member key with the given
 // seed.
-func Pose(conn *tls.Conn, clusterID string, member dsv.Secret) (Question, error) {
-	q := Question{conn: conn}
+func ImpersonateNode(conn *tls.Conn, clusterID string, member dsv.Secret) (OperatorRequest, error) {
+	q := OperatorRequest{conn: conn}
 	if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil {
 		return q, err
 	}
@@ -36,7 +36,7 @@ func Pose(conn *tls.Conn, clusterID string, member dsv.Secret) (Question, error)
 }
 
 // Send sends one part of the answer. It takes what a Marshal returns.
-func (q Question) Send(b []byte, fault error) error {
+func (q OperatorRequest) Send(b []byte, fault error) error {
 	_, err := q.conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
 	return errors.Join(fault, err)
 }

@@ -30,7 +30,7 @@ import (
 )
 
 // n5 goes on from the true state by one void record, and sends its chunks with a protobuf field that no sum covers.
-func TestUnknownFieldInAPiece(t *testing.T) {
+func TestUnknownFieldInAChunk(t *testing.T) {
 	long.Only(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) { unknownField(t, dir) })
@@ -87,7 +87,7 @@ func unknownField(t *testing.T, dir string) {
 			}
 			go func(c *tls.Conn) {
 				defer c.Close()
-				q, err := cluster.Pose(c, id, member)
+				q, err := cluster.ImpersonateNode(c, id, member)
 				if err != nil {
 					return
 				}

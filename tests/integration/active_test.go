@@ -23,7 +23,7 @@ func exitOf(t *testing.T, cmd *exec.Cmd) (string, int) {
 }
 
 // expectActive runs a command at n1. It must say that its change is not active if, and only if, the exit code is 6.
-func (w *world) expectInForce(t *testing.T, code int, line string) {
+func (w *world) expectActive(t *testing.T, code int, line string) {
 	cmd := w.Ctl(t.Context(), strings.Fields(line)...)
 	cmd.Env = append(cmd.Env, "DSV_ADDR="+w.Endpoint(0), "XDG_CONFIG_HOME="+t.TempDir())
 	if out, got := exitOf(t, cmd); got != code || strings.Contains(out, "not in force yet") != (code == 6) {
@@ -32,12 +32,12 @@ func (w *world) expectInForce(t *testing.T, code int, line string) {
 }
 
 // A command that takes a right away succeeds with one node down. It does not while k nodes have not read its change.
-func TestAChangeThatIsNotInForceIsNoSuccess(t *testing.T) {
+func TestAChangeThatIsNotActiveIsNoSuccess(t *testing.T) {
 	long.Slow(t)
 	w := ownWorld(t, "in-force", 5)
 	lay := w.Layout()
 	signed := " --dir " + lay.Dir + " --with " + lay.OperatorKey(1)
-	expect := func(code int, line string) { w.expectInForce(t, code, line) }
+	expect := func(code int, line string) { w.expectActive(t, code, line) }
 	tokens := lists.Map([]string{"first", "second"}, func(name string) string {
 		token, err := w.Issue(t.Context(), w.at[0], auth.TokenRequest{Name: name, Prefixes: []string{"a"}, Verbs: []string{"read"}})
 		if err != nil {
@@ -46,7 +46,7 @@ func TestAChangeThatIsNotInForceIsNoSuccess(t *testing.T) {
 		return token.ID
 	})
 	expect(0, "role create readers --rule a=read")
-	spare, err := w.Admit("n6")
+	spare, err := w.PlanNode("n6")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,13 +80,13 @@ func TestNodesThatAreHeldBackConfirmNoChange(t *testing.T) {
 	if err := errors.Join(err, w.CutLog(2), w.CutLog(3), w.CutLog(4)); err != nil {
 		t.Fatal(err)
 	}
-	w.expectInForce(t, 6, "token revoke --timeout 5s "+token.ID)
-	w.expectInForce(t, 6, replace)
+	w.expectActive(t, 6, "token revoke --timeout 5s "+token.ID)
+	w.expectActive(t, 6, replace)
 
 	if err := errors.Join(w.HealLog(2), w.HealLog(3), w.HealLog(4)); err != nil {
 		t.Fatal(err)
 	}
 	w.healthy(t)
-	w.expectInForce(t, 0, "token revoke "+token.ID)
-	w.expectInForce(t, 0, replace)
+	w.expectActive(t, 0, "token revoke "+token.ID)
+	w.expectActive(t, 0, replace)
 }

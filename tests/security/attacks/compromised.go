@@ -27,8 +27,8 @@ import (
 
 // compromisedNode is a node as the attacker runs it, over the store that was taken. Where none was, it is a
 // new one.
-type stolen struct {
-	*thief
+type compromisedNode struct {
+	*attacker
 	id    dsv.NodeID
 	store *badger.Store
 	rows  dsv.Secret  // the key that seals shards
@@ -37,15 +37,15 @@ type stolen struct {
 	shown sync.Map // by node: the dsv.StoreID in its hello
 }
 
-func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
+func (t *attacker) run(ctx context.Context, id dsv.NodeID) (*compromisedNode, error) {
 	if !slices.Contains(t.disks(), id) {
-		return &stolen{thief: t, id: id, keys: proof.NewStore(identity.NewKey().Reveal())}, nil
+		return &compromisedNode{attacker: t, id: id, keys: proof.NewStore(identity.NewKey().Reveal())}, nil
 	}
 	root, err := t.root(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	n := &stolen{thief: t, id: id, rows: root("shard rows")}
+	n := &compromisedNode{attacker: t, id: id, rows: root("shard rows")}
 	if n.store, err = badger.Open(badger.Options{Dir: filepath.Join(t.Node(id), "data", "store"), EncryptionKey: root("store")}); err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
 	return n, err
 }
 
-func (n *stolen) view(f func(store.Txn) error) error {
+func (n *compromisedNode) view(f func(store.Txn) error) error {
 	tx, err := n.store.Begin(context.Background(), store.ReadOnly)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (n *stolen) view(f func(store.Txn) error) error {
 	return f(tx)
 }
 
-func (n *stolen) close() {
+func (n *compromisedNode) close() {
 	if n.pool != nil {
 		n.pool.Close()
 	}
@@ -80,7 +80,7 @@ func (n *stolen) close() {
 	}
 }
 
-func (t *thief) members() (ids []dsv.NodeID) {
+func (t *attacker) members() (ids []dsv.NodeID) {
 	for _, n := range t.top.Nodes {
 		ids = append(ids, n.ID)
 	}
@@ -88,7 +88,7 @@ func (t *thief) members() (ids []dsv.NodeID) {
 }
 
 // disks are the nodes whose data directories were taken.
-func (t *thief) disks() (ids []dsv.NodeID) {
+func (t *attacker) disks() (ids []dsv.NodeID) {
 	for _, id := range t.members() {
 		if _, err := os.Stat(filepath.Join(t.Node(id), "data")); err == nil {
 			ids = append(ids, id)
@@ -98,17 +98,17 @@ func (t *thief) disks() (ids []dsv.NodeID) {
 }
 
 // Hello and Admit are what a node says of its store, and hears from others.
-func (n *stolen) Hello(binding []byte) *wire.Hello {
+func (n *compromisedNode) Hello(binding []byte) *wire.Hello {
 	return &wire.Hello{Stores: []*wire.StoreProof{{StoreId: n.keys.ID[:], Signature: proof.Sign(n.keys.Sign, proof.Hello, n.top.Cluster.ID, binding)}}}
 }
 
-func (n *stolen) Admit(node dsv.NodeID, _ []byte, theirs []*wire.StoreProof) error {
+func (n *compromisedNode) Admit(node dsv.NodeID, _ []byte, theirs []*wire.StoreProof) error {
 	n.shown.Store(node, dsv.StoreID(theirs[0].GetStoreId()))
 	return nil
 }
 
 // connect dials the other nodes.
-func (n *stolen) connect(ctx context.Context) error {
+func (n *compromisedNode) connect(ctx context.Context) error {
 	own, err := n.identity(n.id)
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (r *refusals) Handle(_ context.Context, line slog.Record) error {
 }
 
 // enter is let in by the other nodes as one of them.
-func enter(ctx context.Context, t *thief) (string, error) {
+func enter(ctx context.Context, t *attacker) (string, error) {
 	n, err := t.run(ctx, "n1")
 	if err != nil {
 		return "", err
@@ -169,7 +169,7 @@ func enter(ctx context.Context, t *thief) (string, error) {
 }
 
 // unlock opens what lies on the disk of a node.
-func unlock(ctx context.Context, t *thief) (string, error) {
+func unlock(ctx context.Context, t *attacker) (string, error) {
 	n, err := t.run(ctx, t.disks()[0])
 	if err != nil {
 		return "", err
@@ -180,7 +180,7 @@ func unlock(ctx context.Context, t *thief) (string, error) {
 }
 
 // version is what the node's metadata say of the newest version of the secret.
-func (n *stolen) version() (v meta.Version, err error) {
+func (n *compromisedNode) version() (v meta.Version, err error) {
 	err = n.view(func(tx store.Txn) error {
 		p := meta.PartitionOf(n.secret.NS, n.top.Log.Partitions)
 		s, ok, err := meta.LookupSecret(tx, p, n.secret)
@@ -197,12 +197,14 @@ func (n *stolen) version() (v meta.Version, err error) {
 
 // steal makes the secret of the shards on the disks that were taken, and of those that the other
 // nodes give to one of these nodes.
-func steal(ctx context.Context, t *thief) (string, error) { return t.gather(ctx, (*stolen).ask) }
+func steal(ctx context.Context, t *attacker) (string, error) {
+	return t.gather(ctx, (*compromisedNode).ask)
+}
 
 // gather makes the secret of the shards on the disks, and of those that more adds as the first of these nodes.
-func (t *thief) gather(ctx context.Context, more func(*stolen, context.Context, meta.Version, map[int][]byte) error) (string, error) {
+func (t *attacker) gather(ctx context.Context, more func(*compromisedNode, context.Context, meta.Version, map[int][]byte) error) (string, error) {
 	var v meta.Version
-	var first *stolen
+	var first *compromisedNode
 	var reason error
 	shards := map[int][]byte{}
 	for _, id := range t.disks() {
@@ -236,7 +238,7 @@ func (t *thief) gather(ctx context.Context, more func(*stolen, context.Context, 
 }
 
 // take adds the node's own shard.
-func (n *stolen) take(v meta.Version, shards map[int][]byte) error {
+func (n *compromisedNode) take(v meta.Version, shards map[int][]byte) error {
 	return n.view(func(tx store.Txn) error {
 		row, err := tx.Get(v.ShareSet.AppendBinary([]byte("rs")))
 		if err != nil {
@@ -255,7 +257,7 @@ func (n *stolen) take(v meta.Version, shards map[int][]byte) error {
 const kindFetch, kindHelp = 3, 5
 
 // ask asks for the shards that are missing, with the token that was taken.
-func (n *stolen) ask(ctx context.Context, v meta.Version, shards map[int][]byte) error {
+func (n *compromisedNode) ask(ctx context.Context, v meta.Version, shards map[int][]byte) error {
 	token, err := n.token()
 	if err != nil || len(shards) >= n.top.Quorum.K {
 		return err
@@ -264,18 +266,18 @@ func (n *stolen) ask(ctx context.Context, v meta.Version, shards map[int][]byte)
 }
 
 // statement is what a node says to a store for a caller who reads.
-func (t *thief) statement(token auth.Token, to dsv.StoreID) *wire.Proof {
+func (t *attacker) statement(token auth.Token, to dsv.StoreID) *wire.Proof {
 	return &wire.Proof{Token: token.ID, Verbs: uint32(auth.Read), Statement: auth.NewSigner(t.top.Cluster.ID, token).Statement(to)}
 }
 
-func (n *stolen) storeOf(id dsv.NodeID) dsv.StoreID {
+func (n *compromisedNode) storeOf(id dsv.NodeID) dsv.StoreID {
 	shown, _ := n.shown.Load(id)
 	s, _ := shown.(dsv.StoreID)
 	return s
 }
 
 // fetch asks the other nodes for their shards. It returns why the last of them gave none.
-func (n *stolen) fetch(ctx context.Context, v meta.Version, shards map[int][]byte, caller func(dsv.NodeID) *wire.Proof) (reason error) {
+func (n *compromisedNode) fetch(ctx context.Context, v meta.Version, shards map[int][]byte, caller func(dsv.NodeID) *wire.Proof) (reason error) {
 	if err := n.connect(ctx); err != nil {
 		return err
 	}

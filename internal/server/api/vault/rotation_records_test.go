@@ -21,7 +21,7 @@ func (u user) rotated(t *testing.T, ns string) (secret dsv.Path) {
 	return secret
 }
 
-func testPurgesTakeRecordsAlong(t *testing.T, u user) {
+func testPurgesTakeRotationRecordsAlong(t *testing.T, u user) {
 	u.want(t, "POST sys/mounts/rot/mount"+version2, 204, "")
 	for ns, purge := range map[string]func(dsv.Path){
 		"rot/vault": func(dsv.Path) { u.want(t, "DELETE rot/vault/metadata/db", 204, "") },
@@ -67,7 +67,7 @@ func testPurgesTakeRecordsAlong(t *testing.T, u user) {
 	u.want(t, "GET kept/rot/other/data/db", 200, "")
 }
 
-func testRecordsStayWithTheirSecrets(t *testing.T, u user) {
+func testRotationRecordsStayWithTheirSecrets(t *testing.T, u user) {
 	u.want(t, "POST sys/mounts/held"+version2, 204, "")
 	u.want(t, "PUT held/data/plain"+anyData, 200, "")
 	again := &client.WriteOptions{IdempotencyKey: "purge-held"}

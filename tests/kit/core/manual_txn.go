@@ -19,41 +19,41 @@ import (
 
 // Op is one operation of a ManualTxn.
 type Op struct {
-	Kind      metapb.OpKind
-	Key       string
-	Value     string // of kinds with shards
-	IfVersion *uint64
-	All       bool
-	Versions  []uint64
-	Version   uint64        // KEEP
-	Asked     metapb.OpKind // KEEP
-	Options   *metapb.OpOptions
-	Unbounded bool // DESTROY: it names no last version, as before level 3
+	Kind          metapb.OpKind
+	Key           string
+	Value         string // of kinds with shards
+	IfVersion     *uint64
+	All           bool
+	Versions      []uint64
+	Version       uint64        // KEEP
+	RequestedKind metapb.OpKind // KEEP
+	Options       *metapb.OpOptions
+	Unbounded     bool // DESTROY: it names no last version, as before level 3
 
 	known *uint64
 }
 
 // ManualTxn is a transaction whose steps a test performs itself, in any order.
-type Hand struct {
-	c        *Cluster
-	Tx       dsv.TxID
-	Preimage []byte
-	NS       dsv.Namespace
-	Caller   string
-	Idem     string
-	Limits   *metapb.Limits // that it claims to inherit
-	AskedAt  int64          // the time of its request, in µs
-	from     dsv.NodeID
-	ops      []Op
-	sealed   []shard.Sealed
-	acks     map[int]*metapb.Ack // by rank
+type ManualTxn struct {
+	c              *Cluster
+	Tx             dsv.TxID
+	Preimage       []byte
+	NS             dsv.Namespace
+	Caller         string
+	IdempotencyKey string
+	Limits         *metapb.Limits // that it claims to inherit
+	RequestedAt    int64          // the time of its request, in µs
+	from           dsv.NodeID
+	ops            []Op
+	sealed         []shard.Sealed
+	acks           map[int]*metapb.Ack // by rank
 }
 
 // Gateway is the node that a ManualTxn names as its gateway, unless it comes from BeginAs.
 const Gateway = dsv.NodeID("n1")
 
 // Begin creates a transaction at the log clock of the first running node, and splits its values into shards.
-func (c *Cluster) Begin(ns string, ops ...Op) *Hand {
+func (c *Cluster) Begin(ns string, ops ...Op) *ManualTxn {
 	c.T.Helper()
 	n, err := dsv.ParseNamespace(ns)
 	c.Must(err)
@@ -72,22 +72,22 @@ func (c *Cluster) running() *Node {
 }
 
 // BeginAt is Begin with a T0 that the caller chooses.
-func (c *Cluster) BeginAt(ns string, t0 int64, ops ...Op) *Hand {
+func (c *Cluster) BeginAt(ns string, t0 int64, ops ...Op) *ManualTxn {
 	c.T.Helper()
 	return c.begin(Gateway, ns, t0, ops...)
 }
 
 // BeginAs is Begin for another gateway.
-func (c *Cluster) BeginAs(from dsv.NodeID, ns string, ops ...Op) *Hand {
+func (c *Cluster) BeginAs(from dsv.NodeID, ns string, ops ...Op) *ManualTxn {
 	c.T.Helper()
 	return c.begin(from, ns, c.Begin(ns).Tx.T0, ops...)
 }
 
-func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
+func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *ManualTxn {
 	c.T.Helper()
 	n, err := dsv.ParseNamespace(ns)
 	c.Must(err)
-	h := &Hand{c: c, from: from, NS: n, Preimage: make([]byte, 32), Caller: "hand",
+	h := &ManualTxn{c: c, from: from, NS: n, Preimage: make([]byte, 32), Caller: "hand",
 		ops: slices.Clone(ops), sealed: make([]shard.Sealed, len(ops)), acks: map[int]*metapb.Ack{}}
 	_, _ = rand.Read(h.Preimage)
 	h.Tx = dsv.TxIDOf(meta.PartitionOf(n, c.opt.Partitions), t0, from, h.Preimage)
@@ -107,13 +107,13 @@ func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
 }
 
 // Set returns the share set of an operation.
-func (h *Hand) Set(op int) dsv.ShareSet { return dsv.ShareSet{Tx: h.Tx, Op: uint16(op)} }
+func (h *ManualTxn) Set(op int) dsv.ShareSet { return dsv.ShareSet{Tx: h.Tx, Op: uint16(op)} }
 
 // Shard returns the shard of an operation for the holder of a rank.
-func (h *Hand) Shard(op, rank int) []byte { return h.sealed[op].Shards[rank] }
+func (h *ManualTxn) Shard(op, rank int) []byte { return h.sealed[op].Shards[rank] }
 
 // Alter changes the shards of an operation, and their digests with them.
-func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
+func (h *ManualTxn) Alter(op int, f func(rank int, shard []byte)) {
 	for rank, b := range h.sealed[op].Shards {
 		f(rank, b)
 		h.sealed[op].Digests[rank] = shard.Digest(b)
@@ -121,14 +121,14 @@ func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
 }
 
 // Prepare returns the description of the transaction that a gateway would send.
-func (h *Hand) Prepare() *meta.Prepare {
-	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Gateway: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
+func (h *ManualTxn) Prepare() *meta.Prepare {
+	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Gateway: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.IdempotencyKey, Epoch: h.c.conf.Epoch}
 	p.Inherited = h.Limits
-	p.RequestedAtUs = h.AskedAt
+	p.RequestedAtUs = h.RequestedAt
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 		op.Options = o.Options
-		op.KeptVersion, op.RequestedKind, op.KnownVersion = o.Version, o.Asked, o.known
+		op.KeptVersion, op.RequestedKind, op.KnownVersion = o.Version, o.RequestedKind, o.known
 		if s := h.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)
 			for j := range s.Digests {
@@ -144,7 +144,7 @@ func (h *Hand) Prepare() *meta.Prepare {
 
 // PrepareRequest returns the request that node i would be sent. A node that is no holder gets the first holder's
 // shards.
-func (h *Hand) StageRequest(i int) replica.PrepareRequest {
+func (h *ManualTxn) PrepareRequest(i int) replica.PrepareRequest {
 	q := replica.PrepareRequest{Prepare: h.Prepare(), From: h.from, Shards: make([][]byte, len(h.ops))}
 	for n, s := range h.sealed {
 		if s.Shards != nil {
@@ -155,8 +155,8 @@ func (h *Hand) StageRequest(i int) replica.PrepareRequest {
 }
 
 // TryPrepareAt prepares the transaction at node i, and keeps its acknowledgement.
-func (h *Hand) TryStage(i int) error {
-	ack, err := h.c.Nodes[i].Rep.Shards.Prepare(context.Background(), h.StageRequest(i))
+func (h *ManualTxn) TryPrepareAt(i int) error {
+	ack, err := h.c.Nodes[i].Rep.Shards.Prepare(context.Background(), h.PrepareRequest(i))
 	if err == nil {
 		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}
@@ -164,10 +164,10 @@ func (h *Hand) TryStage(i int) error {
 }
 
 // PrepareAt is TryPrepareAt for several nodes, which must all accept.
-func (h *Hand) Stage(nodes ...int) *Hand {
+func (h *ManualTxn) PrepareAt(nodes ...int) *ManualTxn {
 	h.c.T.Helper()
 	for _, i := range nodes {
-		if err := h.TryStage(i); err != nil {
+		if err := h.TryPrepareAt(i); err != nil {
 			h.c.T.Fatalf("stage at %s: %v", h.c.Nodes[i].ID, err)
 		}
 	}
@@ -175,12 +175,12 @@ func (h *Hand) Stage(nodes ...int) *Hand {
 }
 
 // Ack signs an acknowledgement for node i with the keys of s, without storing anything.
-func (h *Hand) Ack(i int, s proof.Store) {
+func (h *ManualTxn) Ack(i int, s proof.Store) {
 	h.acks[h.c.Nodes[i].Rank(h.NS)] = meta.Acknowledge(h.c.conf.ClusterID, s, h.Prepare().Digest)[0]
 }
 
 // CommitRecord returns a COMMIT with every acknowledgement so far.
-func (h *Hand) CommitRecord() *metapb.Record {
+func (h *ManualTxn) CommitRecord() *metapb.Record {
 	m := &metapb.Commit{Prepare: h.Prepare().Bytes, Preimage: h.Preimage}
 	for rank := range h.c.opt.Quorum.N {
 		if ack := h.acks[rank]; ack != nil {
@@ -192,29 +192,29 @@ func (h *Hand) CommitRecord() *metapb.Record {
 }
 
 // Commit appends COMMIT and returns its offset.
-func (h *Hand) Commit() int64 {
+func (h *ManualTxn) Commit() int64 {
 	h.c.T.Helper()
 	return h.c.Append(h.Tx.Partition, h.CommitRecord())
 }
 
 // Abort aborts the transaction at node i.
-func (h *Hand) Revoke(i int) error {
+func (h *ManualTxn) Abort(i int) error {
 	return h.c.Nodes[i].Rep.Shards.Abort(context.Background(), h.from, h.Tx)
 }
 
 // PrepareAndCommit prepares the transaction at all running holders, appends its COMMIT, and returns that offset.
-func (h *Hand) All() int64 {
+func (h *ManualTxn) PrepareAndCommit() int64 {
 	h.c.T.Helper()
 	for i, n := range h.c.Nodes {
 		if n.Rep != nil && n.Rank(h.NS) >= 0 {
-			h.Stage(i)
+			h.PrepareAt(i)
 		}
 	}
 	return h.Commit()
 }
 
 // Status returns what node i knows of the transaction.
-func (h *Hand) Status(i int) (s meta.TxStatus) {
+func (h *ManualTxn) Status(i int) (s meta.TxStatus) {
 	h.c.Nodes[i].View(func(tx store.Txn) (err error) {
 		s, err = meta.LookupTx(tx, h.Tx)
 		return err
@@ -223,7 +223,7 @@ func (h *Hand) Status(i int) (s meta.TxStatus) {
 }
 
 // Fetch returns what node i would answer a reader of an operation's key, with its shard of that operation.
-func (h *Hand) Answer(i, op int) (replica.FetchResponse, error) {
+func (h *ManualTxn) Fetch(i, op int) (replica.FetchResponse, error) {
 	q := replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)}
 	h.c.Nodes[i].View(func(tx store.Txn) error {
 		versions, err := meta.History(tx, h.Tx.Partition, q.Path, nil)

@@ -7,7 +7,7 @@ import (
 )
 
 // Scenario is a list of steps. It prints one line for each step that has passed.
-type Play struct {
+type Scenario struct {
 	steps []step
 	noted string
 }
@@ -18,15 +18,15 @@ type step struct {
 }
 
 // Step adds a step. Its name says what holds once do has returned nil.
-func (p *Play) Step(name string, do func(context.Context) error) {
+func (p *Scenario) Step(name string, do func(context.Context) error) {
 	p.steps = append(p.steps, step{name, do})
 }
 
 // Note appends figures to the line of the step that is running.
-func (p *Play) Note(format string, a ...any) { p.noted = ": " + fmt.Sprintf(format, a...) }
+func (p *Scenario) Note(format string, a ...any) { p.noted = ": " + fmt.Sprintf(format, a...) }
 
 // Run runs the steps in order, and stops at the first that fails.
-func (p *Play) Run(ctx context.Context) error {
+func (p *Scenario) Run(ctx context.Context) error {
 	began := time.Now()
 	for i, s := range p.steps {
 		if err := s.do(ctx); err != nil {
@@ -39,7 +39,7 @@ func (p *Play) Run(ctx context.Context) error {
 }
 
 // Retry calls f until it returns nil. Once limit has passed or ctx is done, it returns the last error.
-func Within(ctx context.Context, limit time.Duration, f func() error) error {
+func Retry(ctx context.Context, limit time.Duration, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for began := time.Now(); ; {
@@ -50,13 +50,13 @@ func Within(ctx context.Context, limit time.Duration, f func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("after %v: %w", limit, err)
-		case <-again(began):
+		case <-nextAttempt(began):
 		}
 	}
 }
 
 // nextAttempt fires when it is time to retry. The pause grows with the time spent so far, because each attempt is work
 // for the nodes too.
-func again(began time.Time) <-chan time.Time {
+func nextAttempt(began time.Time) <-chan time.Time {
 	return time.After(min(max(20*time.Millisecond, time.Since(began)/20), time.Second))
 }
