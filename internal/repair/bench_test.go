@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/repair"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -25,7 +25,7 @@ func BenchmarkLostDirectory(b *testing.B) {
 		for k := range dsv.MaxBatchOps {
 			ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: path(fmt.Sprint("K", k)).Key, Value: dsv.SecretOf([]byte(rand.Text()))})
 		}
-		_, err = c.Nodes[0].Gateway.Secrets.Batch(ctx, c.Nodes[0].Session(), ns, ops, coordinator.Meta{})
+		_, err = c.Nodes[0].Gateway.Secrets.Batch(ctx, c.Nodes[0].Session(), ns, ops, gateway.Meta{})
 		c.Must(err)
 	}
 	for b.Loop() {

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -25,7 +25,7 @@ func TestNewDisk(t *testing.T) {
 				put(t, n, fmt.Sprint("K", i), fmt.Sprint("v", v))
 			}
 		}
-		_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("K3").NS, dsv.Op{Kind: dsv.OpDelete, Key: path("K3").Key}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("K3").NS, dsv.Op{Kind: dsv.OpDelete, Key: path("K3").Key}, gateway.Meta{})
 		c.Must(err)
 		settle(c)
 		all(t, c, 12)

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
@@ -109,7 +109,7 @@ func TestShardsThatStayMissing(t *testing.T) {
 			t.Errorf("after a restart it tries %d times, and a minute later has tried %d times", tried, later)
 		}
 		for _, key := range keys {
-			_, err := c.Nodes[0].Gateway.Secrets.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := c.Nodes[0].Gateway.Secrets.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, gateway.Meta{})
 			c.Must(err)
 		}
 		time.Sleep(time.Second)

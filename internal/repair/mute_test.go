@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -53,7 +53,7 @@ func TestAMuteHolderKeepsNoKeyInMemory(t *testing.T) {
 				runtime.GC()
 				runtime.GC()
 				if signer := key.Value(); signer != nil {
-					got, err := n.Gateway.Secrets.Get(ctx, &coordinator.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
+					got, err := n.Gateway.Secrets.Get(ctx, &gateway.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
 					t.Errorf("ten minutes later n1 has the token's key, and reads with it: %q, %v", got.Value.Reveal(), err)
 				}
 			})

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/envfile"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -56,7 +56,7 @@ func readEntry(n *core.Node, p dsv.Path, version uint64) error {
 
 func readBatch(n *core.Node, keys []string, version uint64) error {
 	ops := lists.Map(keys, func(key string) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: path(key).Key, Version: version} })
-	_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), app, ops, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Batch(ctx, n.Session(), app, ops, gateway.Meta{})
 	return err
 }
 
@@ -76,7 +76,7 @@ func readEndToEnd(c *core.Cluster) reader {
 	c.Must(err)
 	signer := c.Signer(token.Text())
 	return func(n *core.Node, keys []string, version uint64) error {
-		caller := &coordinator.DirectRequest{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
+		caller := &gateway.DirectRequest{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
 		s, err := n.Gateway.EndToEnd.AuthenticateDirect(ctx, caller, nil)
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ func putAll(c *core.Cluster, keys []string, value string) {
 	ops := lists.Map(keys, func(key string) dsv.Op {
 		return dsv.Op{Kind: dsv.OpPut, Key: path(key).Key, Value: dsv.SecretOf([]byte(value))}
 	})
-	_, err := c.Nodes[0].Gateway.Secrets.Batch(ctx, c.Nodes[0].Session(), app, ops, coordinator.Meta{})
+	_, err := c.Nodes[0].Gateway.Secrets.Batch(ctx, c.Nodes[0].Session(), app, ops, gateway.Meta{})
 	c.Must(err)
 }
 

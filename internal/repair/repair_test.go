@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -194,7 +194,7 @@ func TestRepairBesideDestroy(t *testing.T) {
 			wg.Go(func() {
 				time.Sleep(time.Duration(round) * time.Millisecond / 4)
 				n := c.Nodes[2]
-				if _, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, All: true}, coordinator.Meta{}); err != nil {
+				if _, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, All: true}, gateway.Meta{}); err != nil {
 					t.Errorf("destroy: %v", err)
 				}
 			})

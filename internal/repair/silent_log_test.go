@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -29,14 +29,14 @@ func TestASilentLogKeepsNoKeyInMemory(t *testing.T) {
 				time.Sleep(after)
 				s := n.As(text)
 				caller, key := s.Caller, weak.Make(s.Signer)
-				_, err := n.Gateway.Secrets.Write(ctx, s, path("K").NS, dsv.Op{Kind: dsv.OpCreate, Key: path("K").Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Write(ctx, s, path("K").NS, dsv.Op{Kind: dsv.OpCreate, Key: path("K").Key, Value: dsv.SecretOf([]byte("v"))}, gateway.Meta{})
 				t.Log(err)
 				s = nil
 				time.Sleep(10 * time.Minute)
 				runtime.GC()
 				runtime.GC()
 				if signer := key.Value(); signer != nil {
-					got, err := n.Gateway.Secrets.Get(ctx, &coordinator.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
+					got, err := n.Gateway.Secrets.Get(ctx, &gateway.Session{Caller: caller, Signer: signer}, path("OTHER"), dsv.ReadOptions{})
 					t.Errorf("ten minutes later n1 has the token's key, and reads with it: %q, %v", got.Value.Reveal(), err)
 				}
 				c.HealLog(0)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -19,7 +19,7 @@ func TestUnreadableVersionIsNamedAsCallersKnowIt(t *testing.T) {
 	bubble(t, core.Options{Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "A", "purged")
-		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path("A").NS, dsv.Op{Kind: dsv.OpPurge, Key: path("A").Key}, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), path("A").NS, dsv.Op{Kind: dsv.OpPurge, Key: path("A").Key}, gateway.Meta{})
 		c.Must(err)
 		put(t, n, "A", "lost")
 		settle(c)

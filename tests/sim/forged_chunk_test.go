@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
@@ -47,7 +47,7 @@ func unknownField(t *testing.T, dir string) {
 			return fmt.Errorf("n1 does not serve")
 		}
 		p, _ := dsv.ParsePath("app", "K")
-		_, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+		_, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, gateway.Meta{})
 		return err
 	}
 	w.must(put())

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -133,7 +133,7 @@ func (f *forked) write(i int, value string) {
 	if !ok {
 		return
 	}
-	_, err := c.Secrets.Write(context.Background(), s, p.NS, op, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, p.NS, op, gateway.Meta{})
 	f.say(op.Kind, " ", key, " at n", i+1, ": ", dsv.CodeOf(err))
 	if err == nil {
 		o.kept = nil
@@ -202,7 +202,7 @@ func (f *forked) checkEnd() {
 			}
 			got, err := c.Secrets.Get(context.Background(), s, p, dsv.ReadOptions{})
 			if named && dsv.CodeOf(err) == dsv.CodeNotEnoughShards { // as the nodes' logs say
-				_, err = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
+				_, err = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, gateway.Meta{})
 				f.must(err)
 				f.say(key, " is unreadable")
 				break
@@ -212,7 +212,7 @@ func (f *forked) checkEnd() {
 			}
 		}
 		if c, s, _ := f.session(0); named { // an earlier version may have too few shards
-			_, _ = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
+			_, _ = c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, gateway.Meta{})
 		}
 	}
 	f.put(0, simPath("K1-last"), "v")

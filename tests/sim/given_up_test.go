@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -67,7 +67,7 @@ func TestIndexReadsGoOnWhileKafkaIsFull(t *testing.T) {
 		w.full.Store(true)
 		defer w.full.Store(false)
 		c, s, _ := w.session(0)
-		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{}); err == nil {
+		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("x"))}, gateway.Meta{}); err == nil {
 			w.t.Fatal("Kafka takes records")
 		}
 		time.Sleep(time.Minute)

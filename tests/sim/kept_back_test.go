@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -34,7 +34,7 @@ type withholder struct {
 // write makes one change through node i.
 func (w *world) write(i int, ns dsv.Namespace, op dsv.Op) error {
 	c, s, _ := w.session(i)
-	_, err := c.Secrets.Write(context.Background(), s, ns, op, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, ns, op, gateway.Meta{})
 	return err
 }
 
@@ -186,7 +186,7 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 		path := simPath("DB")
 		write := func() error {
 			c, s, _ := w.session(0)
-			_, err := c.Secrets.Write(context.Background(), s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}, coordinator.Meta{})
+			_, err := c.Secrets.Write(context.Background(), s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}, gateway.Meta{})
 			return err
 		}
 		w.put(0, path, "v")
@@ -228,7 +228,7 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		k := w.keepBack()
 		c, s, _ := w.session(0)
-		if _, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{}); err == nil {
+		if _, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, gateway.Meta{}); err == nil {
 			w.t.Fatal("the destroy was not kept back")
 		}
 		k.left.Store(true)
@@ -247,7 +247,7 @@ func TestADestroyOfAVersionOfAFork(t *testing.T) {
 		w.put(0, p, "only there")
 		for _, op := range []dsv.Op{{Kind: dsv.OpDestroy, Key: p.Key, All: true}, {Kind: dsv.OpDestroy, Key: p.Key, Versions: []uint64{2}}} {
 			c, s, _ := w.session(0)
-			if _, err := c.Secrets.Write(context.Background(), s, p.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "has not read of a version") {
+			if _, err := c.Secrets.Write(context.Background(), s, p.NS, op, gateway.Meta{}); !strings.Contains(fmt.Sprint(err), "has not read of a version") {
 				w.t.Errorf("the holders sign it: %v", err)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/history"
@@ -37,8 +37,8 @@ type serving struct {
 }
 
 type asked struct {
-	*coordinator.Secrets
-	session *coordinator.Session
+	*gateway.Secrets
+	session *gateway.Session
 }
 
 func (s *serving) add(n *core.Node) {
@@ -121,7 +121,7 @@ func (a asked) do(in history.Input) history.Output {
 		}
 		return history.Output{Version: f.Version, Value: string(f.Value.Reveal())}
 	}
-	wr, err := a.Write(context.Background(), a.session, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(in.Value))}, coordinator.Meta{})
+	wr, err := a.Write(context.Background(), a.session, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(in.Value))}, gateway.Meta{})
 	if err != nil {
 		return history.Output{Outcome: outcomeOf(err)}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -60,7 +60,7 @@ func TestStartWithoutTheLog(t *testing.T) {
 				check("strict, changed meanwhile", read(changed, ""), " log_unavailable false")
 				check("local, unchanged", read(same, dsv.Local), "one  true")
 				check("local, changed meanwhile", read(changed, dsv.Local), "one  true")
-				_, err := c.Secrets.Write(context.Background(), s, same.NS, dsv.Op{Kind: dsv.OpPut, Key: same.Key, Value: dsv.SecretOf([]byte("x"))}, coordinator.Meta{})
+				_, err := c.Secrets.Write(context.Background(), s, same.NS, dsv.Op{Kind: dsv.OpPut, Key: same.Key, Value: dsv.SecretOf([]byte("x"))}, gateway.Meta{})
 				if e := dsv.AsError(err); e == nil || e.Kind != dsv.KindUnavailable || e.Code != dsv.CodeLogUnavailable {
 					t.Errorf("a write without the log: %v", err)
 				}
@@ -210,7 +210,7 @@ func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
 func (w *world) put(i int, p dsv.Path, value string) {
 	w.t.Helper()
 	c, s, _ := w.session(i)
-	_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
+	_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(value))}, gateway.Meta{})
 	w.must(err)
 }
 
@@ -224,7 +224,7 @@ func TestTheLogEndsUnderAWrite(t *testing.T) {
 			w.net.DelayBoth(host(0), host(i), 400*time.Millisecond)
 		}
 		time.AfterFunc(600*time.Millisecond, func() { w.closeOnly(0) })
-		_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, coordinator.Meta{})
+		_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, gateway.Meta{})
 		if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			w.t.Errorf("%s: %v", dsv.CodeOf(err), err)
 		}

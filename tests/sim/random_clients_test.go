@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/history"
 )
 
@@ -37,7 +37,7 @@ func (r *run) client(ctx context.Context, id int, wg *sync.WaitGroup) {
 		time.Sleep(time.Duration(rnd.IntN(800_000)) * time.Microsecond)
 		name := fmt.Sprintf("c%d-%d", id, i)
 		own := rand.New(rand.NewPCG(rnd.Uint64(), 0))
-		q, m := request(own, name, last), coordinator.Meta{}
+		q, m := request(own, name, last), gateway.Meta{}
 		if own.IntN(2) == 0 && q.Writes() {
 			m.IdempotencyKey = name
 		}
@@ -74,7 +74,7 @@ func (r *run) bursts(ctx context.Context, wg *sync.WaitGroup) {
 			limit := pick(own, []time.Duration{time.Second, time.Second, time.Duration(own.IntN(30_000)) * time.Microsecond})
 			burst.Go(func() {
 				end := r.history.Begin(q)
-				r.note(own, at, q, coordinator.Meta{}, r.ask(at, q, coordinator.Meta{}, limit), end, wg)
+				r.note(own, at, q, gateway.Meta{}, r.ask(at, q, gateway.Meta{}, limit), end, wg)
 			})
 		}
 		burst.Wait()
@@ -83,7 +83,7 @@ func (r *run) bursts(ctx context.Context, wg *sync.WaitGroup) {
 
 // note ends a request in the history. An unknown outcome is settled first, in wg.
 func (r *run) note(
-	own *rand.Rand, at *slot, q history.Request, m coordinator.Meta, got reply, end func(history.Answer, string), wg *sync.WaitGroup,
+	own *rand.Rand, at *slot, q history.Request, m gateway.Meta, got reply, end func(history.Answer, string), wg *sync.WaitGroup,
 ) {
 	switch {
 	case got.answer == history.Maybe && q.Writes():
@@ -141,7 +141,7 @@ type reply struct {
 }
 
 // ask sends a request to one node.
-func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Duration) (got reply) {
+func (r *run) ask(at *slot, q history.Request, m gateway.Meta, limit time.Duration) (got reply) {
 	defer at.enter()()
 	n := at.get()
 	c, s, ok := r.sessionAt(at)
@@ -186,7 +186,7 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 
 // askTwo is an impatient client: after a pause it sends a write to a second node too, under the same
 // idempotency key. That is one write, so two answers must agree. It returns the reply that tells most.
-func (r *run) askTwo(first, second *slot, pause time.Duration, q history.Request, m coordinator.Meta, limit time.Duration) reply {
+func (r *run) askTwo(first, second *slot, pause time.Duration, q history.Request, m gateway.Meta, limit time.Duration) reply {
 	later := make(chan reply, 1)
 	go func() {
 		time.Sleep(pause)
@@ -208,7 +208,7 @@ func (r *run) askTwo(first, second *slot, pause time.Duration, q history.Request
 // read asks one node, and puts the answer into the history.
 func (r *run) read(at *slot, q history.Request, limit time.Duration) reply {
 	end := r.history.Begin(q)
-	got := r.ask(at, q, coordinator.Meta{}, limit)
+	got := r.ask(at, q, gateway.Meta{}, limit)
 	end(got.answer, string(at.id))
 	if got.answer != history.Nothing && got.answer != history.Maybe {
 		got.err = nil
@@ -219,7 +219,7 @@ func (r *run) read(at *slot, q history.Request, limit time.Duration) reply {
 
 // settle finds out what came of a write (I8). It sends it again under its idempotency key, or asks
 // for its operation.
-func (r *run) settle(rnd *rand.Rand, q history.Request, m coordinator.Meta, operation string) history.Answer {
+func (r *run) settle(rnd *rand.Rand, q history.Request, m gateway.Meta, operation string) history.Answer {
 	tx, err := dsv.ParseTxID(operation)
 	if err != nil && m.IdempotencyKey == "" {
 		return history.Maybe

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/attachment"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.
@@ -40,13 +40,13 @@ func (r *run) lifecycleClient(ctx context.Context) {
 	l := &lifecycle{run: r, rnd: r.random(99)}
 	for i := 0; ctx.Err() == nil; i++ {
 		time.Sleep(time.Duration(l.rnd.IntN(400)) * time.Millisecond)
-		l.step(coordinator.Meta{IdempotencyKey: fmt.Sprint("life-", i)})
+		l.step(gateway.Meta{IdempotencyKey: fmt.Sprint("life-", i)})
 		l.check()
 	}
 }
 
 // insist sends a request to random nodes until one answers it, or the run ends.
-func (l *lifecycle) insist(ask func(*coordinator.Gateway, *coordinator.Session) error) {
+func (l *lifecycle) insist(ask func(*gateway.Gateway, *gateway.Session) error) {
 	var err error
 	for end := time.Now().Add(*length + 15*time.Minute); l.ctx.Err() == nil; time.Sleep(300 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -69,10 +69,10 @@ func (l *lifecycle) insist(ask func(*coordinator.Gateway, *coordinator.Session) 
 	}
 }
 
-func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
+func (l *lifecycle) write(op dsv.Op, m gateway.Meta) (w dsv.Written) {
 	op.Key = lifecyclePath.Key
 	op.IfLastVersion = new(uint64(len(l.versions)))
-	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) (err error) {
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) (err error) {
 		w, err = c.Secrets.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		return err
 	})
@@ -82,10 +82,10 @@ func (l *lifecycle) write(op dsv.Op, m coordinator.Meta) (w dsv.Written) {
 }
 
 // purge requires that the secret has not changed since the last write. Only a new log may refuse that.
-func (l *lifecycle) purge(m coordinator.Meta) {
+func (l *lifecycle) purge(m gateway.Meta) {
 	op := dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key, IfUnchangedSince: l.written.String()}
 	refused := false
-	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
 		_, err := c.Secrets.Write(l.ctx, s, lifecyclePath.NS, op, m)
 		refused = dsv.CodeOf(err) == dsv.CodeVersionMismatch
 		if refused {
@@ -106,8 +106,8 @@ func (l *lifecycle) purge(m coordinator.Meta) {
 }
 
 // purgeInVain requires that the lock refuses a purge, whichever node gets it.
-func (l *lifecycle) purgeInVain(m coordinator.Meta) {
-	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+func (l *lifecycle) purgeInVain(m gateway.Meta) {
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
 		_, err := c.Secrets.Write(l.ctx, s, lifecyclePath.NS, dsv.Op{Kind: dsv.OpPurge, Key: lifecyclePath.Key}, m)
 		if err == nil {
 			l.t.Error("lifecycle: a locked secret was purged")
@@ -120,7 +120,7 @@ func (l *lifecycle) purgeInVain(m coordinator.Meta) {
 	l.done.add("(lifecycle: locked)")
 }
 
-func (l *lifecycle) step(m coordinator.Meta) {
+func (l *lifecycle) step(m gateway.Meta) {
 	text := fmt.Sprintf("c9-%dK is secret", l.rnd.Uint32())
 	value := dsv.SecretOf([]byte(text))
 	switch choice := l.rnd.IntN(12); {
@@ -140,7 +140,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 	case choice < 4:
 		l.keep = 1 + l.rnd.IntN(4)
 		l.locked = l.rnd.IntN(3) == 0
-		l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+		l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
 			_, err := c.Secrets.SetLimits(l.ctx, s, pathOf("life/limited", "K").NS, dsv.LimitsChange{MaxVersions: new(int64(l.keep)), NoDestroy: &l.locked}, m)
 			return err
 		})
@@ -173,7 +173,7 @@ func (l *lifecycle) step(m coordinator.Meta) {
 // check reads one version, which may be the one after the last.
 func (l *lifecycle) check() {
 	n := l.rnd.IntN(len(l.versions) + 1)
-	l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
 		asked := time.Now() // by the node's clock
 		e, err := c.Secrets.Entry(l.ctx, s, lifecyclePath, uint64(n+1))
 		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
@@ -188,7 +188,7 @@ func (l *lifecycle) check() {
 	})
 }
 
-func (v lifecycleVersion) fits(e coordinator.Entry, asked time.Time) bool {
+func (v lifecycleVersion) fits(e gateway.Entry, asked time.Time) bool {
 	expired := func(at time.Time) bool { return !e.Expires.IsZero() && !at.Before(e.Expires.Time) }
 	// A rebuild moves an expiry back that was dated ahead.
 	setBack := v.datedAhead && !e.Expires.IsZero() && e.Expires.Before(v.expires.Time)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // syncClient continues and amends a copy at random nodes, until a write of its own ends that. Each round has a new one.
@@ -34,14 +34,14 @@ func (r *run) syncClient(ctx context.Context) {
 		for i, step := range steps {
 			time.Sleep(time.Duration(l.rnd.IntN(2000)) * time.Millisecond)
 			step.op.Key = p.Key
-			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
-				_, err := c.Secrets.Write(l.ctx, s, p.NS, step.op, coordinator.Meta{IdempotencyKey: fmt.Sprint("sync-", round, "-", i)})
+			l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
+				_, err := c.Secrets.Write(l.ctx, s, p.NS, step.op, gateway.Meta{IdempotencyKey: fmt.Sprint("sync-", round, "-", i)})
 				if step.refused && dsv.CodeOf(err) == dsv.CodeExists {
 					return nil
 				}
 				return err
 			})
-			l.insist(func(c *coordinator.Gateway, s *coordinator.Session) error {
+			l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
 				found, err := c.Secrets.Get(l.ctx, s, p, dsv.ReadOptions{})
 				if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 					return err

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -117,7 +117,7 @@ func (r *renewalRun) setUp() {
 	}))
 	c, s, _ := r.session(0)
 	path := simPath("K1-1")
-	_, err := c.Secrets.Write(r.ctx, s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+	_, err := c.Secrets.Write(r.ctx, s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, gateway.Meta{})
 	r.must(err)
 }
 
@@ -171,7 +171,7 @@ func (r *renewalRun) add() {
 		return
 	}
 	l := new(leased)
-	spec := coordinator.ChildSpec{Lifetime: auth.Lifetime{TTL: renewalPeriod, Periodic: true}}
+	spec := gateway.ChildSpec{Lifetime: auth.Lifetime{TTL: renewalPeriod, Periodic: true}}
 	var made dsv.Login
 	var err error
 	switch kind := r.rnd.IntN(3); {
@@ -196,7 +196,7 @@ func (r *renewalRun) add() {
 }
 
 // each calls f for all tokens at once, each with a random gateway and a random number below 10.
-func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (outcome string)) {
+func (r *renewalRun) each(f func(l *leased, c *gateway.Gateway, die int) (outcome string)) {
 	outcomes := make(chan string)
 	for _, l := range r.tokens {
 		c, die := r.nodes[r.running()].get().Gateway(), r.rnd.IntN(10)
@@ -209,7 +209,7 @@ func (r *renewalRun) each(f func(l *leased, c *coordinator.Gateway, die int) (ou
 
 // act renews most tokens and revokes a few. It also tries that with those that have expired or are revoked.
 func (r *renewalRun) act() {
-	r.each(func(l *leased, c *coordinator.Gateway, die int) string {
+	r.each(func(l *leased, c *gateway.Gateway, die int) string {
 		ended := !time.Now().Before(l.possible)
 		s, err := c.Auth.Authenticate(r.ctx, l.text)
 		if err != nil || die > 7 {
@@ -241,7 +241,7 @@ func (r *renewalRun) act() {
 }
 
 func (r *renewalRun) check() {
-	r.each(func(l *leased, c *coordinator.Gateway, _ int) string {
+	r.each(func(l *leased, c *gateway.Gateway, _ int) string {
 		began := time.Now()
 		promised, possible := l.bounds()
 		s, err := c.Auth.Authenticate(r.ctx, l.text)

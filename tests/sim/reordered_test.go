@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -42,7 +42,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				})
 				c, s, _ := w.session(4)
 				first.Key = p.Key
-				_, err := c.Secrets.Write(ctx, s, p.NS, first, coordinator.Meta{})
+				_, err := c.Secrets.Write(ctx, s, p.NS, first, gateway.Meta{})
 				w.must(err)
 				time.Sleep(time.Second)
 				w.put(4, p, "precious")
@@ -111,7 +111,7 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				co, s, _ := w.session(0)
 				c.refused.Key = p.Key
-				if _, err := co.Secrets.Write(ctx, s, p.NS, c.refused, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+				if _, err := co.Secrets.Write(ctx, s, p.NS, c.refused, gateway.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
 					w.t.Fatal(err)
 				}
 				w.put(0, p, "precious")
@@ -174,7 +174,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		defer leave()
 		time.Sleep(2 * time.Second)
 		c, s, _ := w.session(0)
-		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key}, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+		if _, err := c.Secrets.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key}, gateway.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
 			w.t.Fatal(err)
 		}
 		w.put(0, p, "precious")

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // lifecycleStates has, for each key, the writes that bring a secret into one of the states of level 4.
@@ -70,10 +70,10 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 		}
 		c, s, _ := w.session(0)
 		for _, name := range []string{"kv/prod", "kv/test"} {
-			_, err := c.Mounts.EnableMount(context.Background(), s, pathOf(name, "K").NS, dsv.MountChange{Version: 1}, coordinator.Meta{})
+			_, err := c.Mounts.EnableMount(context.Background(), s, pathOf(name, "K").NS, dsv.MountChange{Version: 1}, gateway.Meta{})
 			w.must(err)
 		}
-		w.must(c.Mounts.DisableMount(context.Background(), s, pathOf("kv/test", "K").NS, false, coordinator.Meta{}))
+		w.must(c.Mounts.DisableMount(context.Background(), s, pathOf("kv/test", "K").NS, false, gateway.Meta{}))
 
 		// The restore has only k backups, so it needs each shard that the first node has repaired.
 		w.crash(0, true)

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -132,7 +132,7 @@ func TestARestoreInvalidatesTheChildrenOfKeptTokens(t *testing.T) {
 		s, err := auth.Issue(parent, auth.TokenRequest{Name: "kept", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
 		w.administer(s)
-		as := func(node int, token dsv.Secret) (*coordinator.Session, error) {
+		as := func(node int, token dsv.Secret) (*gateway.Session, error) {
 			return w.nodes[node].get().Gateway().Auth.Authenticate(ctx, token)
 		}
 		child := func() dsv.Secret {

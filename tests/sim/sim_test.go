@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -197,7 +197,7 @@ func (w *world) ask(i int, in history.Input) history.Output {
 			f, err = c.Secrets.Get(ctx, s, path, dsv.ReadOptions{Version: in.Version})
 		} else {
 			var b dsv.BatchResult
-			if b, err = c.Secrets.Batch(ctx, s, path.NS, []dsv.Op{{Kind: dsv.OpGet, Key: path.Key, Version: in.Version}}, coordinator.Meta{}); err == nil {
+			if b, err = c.Secrets.Batch(ctx, s, path.NS, []dsv.Op{{Kind: dsv.OpGet, Key: path.Key, Version: in.Version}}, gateway.Meta{}); err == nil {
 				f = b.Found[0]
 			}
 		}
@@ -206,7 +206,7 @@ func (w *world) ask(i int, in history.Input) history.Output {
 		}
 		return history.Output{Version: f.Version, Value: string(f.Value.Reveal())}
 	}
-	wr, err := c.Secrets.Write(ctx, s, path.NS, op, coordinator.Meta{})
+	wr, err := c.Secrets.Write(ctx, s, path.NS, op, gateway.Meta{})
 	if err != nil {
 		return history.Output{Outcome: outcomeOf(err)}
 	}

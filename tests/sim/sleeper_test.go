@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -71,7 +71,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			if !ok {
 				return fmt.Errorf("no session")
 			}
-			_, err := c.Secrets.Write(ctx, s, p.NS, op, coordinator.Meta{})
+			_, err := c.Secrets.Write(ctx, s, p.NS, op, gateway.Meta{})
 			return err
 		})
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/memnet"
@@ -139,11 +139,11 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 }
 
 // session is a caller at node i; ok is false while that does not serve.
-func (w *world) session(i int) (*coordinator.Gateway, *coordinator.Session, bool) {
+func (w *world) session(i int) (*gateway.Gateway, *gateway.Session, bool) {
 	return w.sessionAt(w.nodes[i])
 }
 
-func (w *world) sessionAt(at *slot) (*coordinator.Gateway, *coordinator.Session, bool) {
+func (w *world) sessionAt(at *slot) (*gateway.Gateway, *gateway.Session, bool) {
 	defer at.enter()()
 	n := at.get()
 	if n == nil {

@@ -24,7 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -246,7 +246,7 @@ func TestALiarWindsNoClock(t *testing.T) {
 		a, k := newApart(t), core.Path("app", "K")
 		put := func() (dsv.Written, error) {
 			n := a.Nodes[0]
-			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte("first"))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
+			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte("first"))}, gateway.Meta{IdempotencyKey: "abcdefghijklmnop"})
 		}
 		_, err := put()
 		a.Must(err)

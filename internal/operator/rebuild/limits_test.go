@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -24,7 +24,7 @@ func TestRebuildNamesLostLimits(t *testing.T) {
 		as = recovery.Client{ID: "n1", Cluster: c.Config().ClusterID, Author: auth.Operator, Key: slices.Clone(c.Operator)}
 		limit := func(namespace string, versions int64) []*metapb.Chunk {
 			change := dsv.LimitsChange{MaxVersions: &versions}
-			_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), core.Path(namespace, "K").NS, change, gateway.Meta{})
 			c.Must(err)
 			time.Sleep(time.Second)
 			return rowsOf(n)

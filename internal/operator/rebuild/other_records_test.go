@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -53,7 +53,7 @@ func TestARefusedWriteStaysRefused(t *testing.T) {
 			n := a.Nodes[2]
 			write := func(op dsv.Op) error {
 				op.Key = k.Key
-				_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, op, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, op, gateway.Meta{})
 				return err
 			}
 			first, second := dsv.Op{Kind: dsv.OpDestroy, All: true}, dsv.Op{Kind: dsv.OpCreate, Value: dsv.SecretOf([]byte("v"))}

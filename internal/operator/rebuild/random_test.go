@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -158,7 +158,7 @@ func (f *forking) try(c *acked) error {
 	case dsv.OpDestroy:
 		op.Versions, f.destroyed[fmt.Sprint(c.path, c.version)] = []uint64{c.version}, true
 	}
-	_, err := n.Gateway.Secrets.Write(f.T.Context(), n.Session(), c.path.NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(f.T.Context(), n.Session(), c.path.NS, op, gateway.Meta{})
 	return err
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -16,7 +16,7 @@ func TestNoRepeatedAnswerFromADamagedLog(t *testing.T) {
 		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
 		n := a.Nodes[0]
 		put := func(v string) (dsv.Written, error) {
-			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte(v))}, coordinator.Meta{IdempotencyKey: "abcdefghijklmnop"})
+			return n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: dsv.OpPut, Key: k.Key, Value: dsv.SecretOf([]byte(v))}, gateway.Meta{IdempotencyKey: "abcdefghijklmnop"})
 		}
 		_, err := n.Put(k, "old")
 		a.Must(err)

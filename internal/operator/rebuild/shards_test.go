@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -65,7 +65,7 @@ func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
 			}
 			a.RollBackLog(func() {
 				a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
-				_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+				_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, gateway.Meta{})
 				a.Must(err)
 				time.Sleep(time.Second)
 			})
@@ -110,7 +110,7 @@ func TestAStagedDestroyIsNoShard(t *testing.T) {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
 			time.Sleep(200 * time.Millisecond)
 			n2 := a.Nodes[1]
-			_, err := n2.Gateway.Secrets.Write(t.Context(), n2.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := n2.Gateway.Secrets.Write(t.Context(), n2.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, gateway.Meta{})
 			a.Must(err)
 			time.Sleep(time.Second)
 		})

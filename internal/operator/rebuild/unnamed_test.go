@@ -11,14 +11,14 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func writeOp(n *core.Node, t *testing.T, k dsv.Path, kind dsv.OpKind, v ...uint64) error {
-	_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: kind, Key: k.Key, Versions: v}, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), k.NS, dsv.Op{Kind: kind, Key: k.Key, Versions: v}, gateway.Meta{})
 	return err
 }
 

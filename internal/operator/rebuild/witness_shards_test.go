@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -26,7 +26,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 		a.CutLog(4)
 		a.RollBackLog(func() {
 			a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
-			_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, coordinator.Meta{})
+			_, err := n1.Gateway.Secrets.Write(t.Context(), n1.Session(), k.NS, dsv.Op{Kind: dsv.OpDestroy, Key: k.Key, Versions: []uint64{1}}, gateway.Meta{})
 			a.Must(err)
 			time.Sleep(time.Second)
 		})

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -26,13 +26,13 @@ type instant struct {
 	found dsv.Found
 }
 
-func (v instant) Get(context.Context, *coordinator.Session, dsv.Path, dsv.ReadOptions) (dsv.Found, error) {
+func (v instant) Get(context.Context, *gateway.Session, dsv.Path, dsv.ReadOptions) (dsv.Found, error) {
 	f := v.found
 	f.Value = dsv.SecretOf(make([]byte, 256))
 	return f, nil
 }
 
-func (v instant) Write(context.Context, *coordinator.Session, dsv.Namespace, dsv.Op, coordinator.Meta) (dsv.Written, error) {
+func (v instant) Write(context.Context, *gateway.Session, dsv.Namespace, dsv.Op, gateway.Meta) (dsv.Written, error) {
 	return dsv.Written{Namespace: "team-a/app", Key: "DB_PASSWORD", Version: 1, ValidFrom: dsv.Time{Time: apitest.Epoch}, Operation: dsv.TxIDOf(1, 1, "n1", nil).String()}, nil
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/tracing"
 )
 
@@ -24,19 +24,19 @@ type Call struct {
 	ID    string              // the request's id, for responses and logs
 	Route *Route
 
-	Gateway *Gateway             // nil with the guards Public and Retired
-	Session *coordinator.Session // nil with the guards Public, Retired and Signed
-	Path    dsv.Path             // the result of Protocol.ParsePath
+	Gateway *Gateway         // nil with the guards Public and Retired
+	Session *gateway.Session // nil with the guards Public, Retired and Signed
+	Path    dsv.Path         // the result of Protocol.ParsePath
 
 	server   *Server
 	protocol Protocol
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   memoryAccount
-	recorder *audit.Recorder            // nil with the guards Public and Retired
-	span     *tracing.Span              // nil unless the request is traced
-	direct   *coordinator.DirectRequest // nil unless an end-to-end client has named its token
-	status   int                        // 0 until the response has begun
+	recorder *audit.Recorder        // nil with the guards Public and Retired
+	span     *tracing.Span          // nil unless the request is traced
+	direct   *gateway.DirectRequest // nil unless an end-to-end client has named its token
+	status   int                    // 0 until the response has begun
 }
 
 // Context returns the context for calls to the gateway. ReadBody and EndChunk replace it with one that has a new

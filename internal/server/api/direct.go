@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // withDirect returns a handler that serves direct connections (those of end-to-end clients) only with the routes of
@@ -29,7 +29,7 @@ func (s *Server) withDirect(ordinary http.Handler) http.Handler {
 }
 
 // sessionOf authenticates a request's credential: a token, or on a direct connection the name of one.
-func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
+func (c *Call) sessionOf(credential string) (*gateway.Session, error) {
 	key := direct.PeerKey(c.R.TLS)
 	if key == nil {
 		return c.sessionOfBearer(credential)
@@ -39,14 +39,14 @@ func (c *Call) sessionOf(credential string) (*coordinator.Session, error) {
 		if err != nil {
 			return nil, dsv.Invalid(direct.HeaderMinOffset, "is no offset")
 		}
-		c.direct = &coordinator.DirectRequest{Caller: credential, Key: key, MinOffset: minOffset}
+		c.direct = &gateway.DirectRequest{Caller: credential, Key: key, MinOffset: minOffset}
 	}
 	return c.Gateway.EndToEnd.AuthenticateDirect(c.ctx, c.direct, c.recorder)
 }
 
 // DirectLogin returns the part of the gateway that serves the steps of an end-to-end login on this connection.
-func (c *Call) DirectLogin() (coordinator.DirectLogin, error) {
-	c.direct = &coordinator.DirectRequest{Key: direct.PeerKey(c.R.TLS)}
+func (c *Call) DirectLogin() (gateway.DirectLogin, error) {
+	c.direct = &gateway.DirectRequest{Key: direct.PeerKey(c.R.TLS)}
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
 	return c.Gateway.EndToEnd.DirectLogin(c.direct, address)
 }

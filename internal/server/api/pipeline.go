@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // maxHeaders bounds the header names of a request with a token, as Apache httpd does.
@@ -148,7 +148,7 @@ func (c *Call) Authenticate() (err error) {
 	return nil
 }
 
-func (c *Call) sessionOfBearer(token string) (*coordinator.Session, error) {
+func (c *Call) sessionOfBearer(token string) (*gateway.Session, error) {
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()
 	session, err := c.Gateway.Auth.Authenticate(c.ctx, secret)
@@ -157,7 +157,7 @@ func (c *Call) sessionOfBearer(token string) (*coordinator.Session, error) {
 	}
 	c.auditRefusedCaller(secret, err)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
-		return nil, coordinator.Unauthenticated(c.Gateway.Auth.ExplainRefusal(secret))
+		return nil, gateway.Unauthenticated(c.Gateway.Auth.ExplainRefusal(secret))
 	}
 	return nil, err
 }
@@ -172,11 +172,11 @@ func (c *Call) authorize() error {
 	case Authenticated, Signed:
 		return nil
 	case Observe:
-		return c.Session.Authorize(coordinator.OnCluster())
+		return c.Session.Authorize(gateway.OnCluster())
 	case Namespace:
-		return c.Session.Authorize(coordinator.AnyOnNamespace(verbs, c.Path.NS))
+		return c.Session.Authorize(gateway.AnyOnNamespace(verbs, c.Path.NS))
 	case Secret:
-		return c.Session.Authorize(coordinator.OnSecret(verbs, c.Path))
+		return c.Session.Authorize(gateway.OnSecret(verbs, c.Path))
 	}
 	return auth.ErrDenied
 }

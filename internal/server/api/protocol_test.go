@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -62,7 +62,7 @@ func plainCreate(c *api.Call) error {
 	}
 	defer value.Wipe()
 	op := dsv.Op{Kind: dsv.OpCreate, Key: c.Path.Key, Value: value}
-	if _, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{}); err != nil {
+	if _, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, gateway.Meta{}); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // Send writes a response with a body. It always returns nil, so that a handler can return its result: if the connection
@@ -97,9 +97,9 @@ func (c *Call) writeError(e *dsv.Error) {
 }
 
 var (
-	errNoToken = coordinator.Unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
+	errNoToken = gateway.Unauthenticated(`the request has no token in a header "Authorization: Bearer TOKEN"`)
 	// errUnauthenticated is for a token that was accepted when the request began, and refused at a later step.
-	errUnauthenticated = coordinator.Unauthenticated("the token has just expired or been revoked: get a new one")
+	errUnauthenticated = gateway.Unauthenticated("the token has just expired or been revoked: get a new one")
 	errOutcomeUnknown  = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
 	errInternal = dsv.E(dsv.KindInternal, dsv.CodeInternal,

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -110,7 +110,7 @@ type deadlines struct {
 	left *time.Duration
 }
 
-func (d deadlines) Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error) {
+func (d deadlines) Status(ctx context.Context, s *gateway.Session) (dsv.Status, error) {
 	end, _ := ctx.Deadline()
 	*d.left = time.Until(end)
 	return d.Gateway.Status(ctx, s)

@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/coordinator"
 	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -60,7 +60,7 @@ func token(t testing.TB, c *dev.Cluster) dsv.Secret {
 	return dsv.Secret{}
 }
 
-func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Gateway, *coordinator.Session) {
+func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*gateway.Gateway, *gateway.Session) {
 	t.Helper()
 	gw := c.Node(id).Gateway()
 	s, err := gw.Auth.Authenticate(t.Context(), token(t, c))
@@ -83,7 +83,7 @@ func TestCreateIsReadOnEveryNode(t *testing.T) {
 	c := cluster(t, dev.Options{})
 	gw, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	w, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{})
+	w, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, gateway.Meta{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestMemory(t *testing.T) {
 	wantNames(t, c)
 	gw, s := session(t, c, "n1")
 	p := path(t, "team-a/app", "DB_PASSWORD")
-	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, coordinator.Meta{}); err != nil {
+	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, gateway.Meta{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3"} {
@@ -184,7 +184,7 @@ func TestAStartAfterARebuild(t *testing.T) {
 	}
 	gw, s := session(t, cluster(t, opt), "n1")
 	p := path(t, "a", "K")
-	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
+	if _, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, gateway.Meta{}); err != nil {
 		t.Error(err)
 	}
 }

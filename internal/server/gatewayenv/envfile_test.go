@@ -10,18 +10,18 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // between lets something happen between the reads of a file and its write.
 type between struct {
-	*coordinator.Secrets
+	*gateway.Secrets
 	then func()
 }
 
-func (b between) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
+func (b between) Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m gateway.Meta) (dsv.BatchResult, error) {
 	b.then()
 	return b.Secrets.Batch(ctx, s, ns, ops, m)
 }

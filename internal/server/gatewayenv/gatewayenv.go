@@ -9,20 +9,20 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // Secrets is what Process needs of [gateway.Secrets].
 type Secrets interface {
-	Read(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, asked []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error)
-	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
-	Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
-	IdempotencyKeyState(s *coordinator.Session, ns dsv.Namespace, key string) (request.KeyState, error)
-	AcquireCPU(ctx context.Context, s *coordinator.Session) (end func(), _ error)
+	Read(ctx context.Context, s *gateway.Session, ns dsv.Namespace, asked []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error)
+	Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
+	Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
+	IdempotencyKeyState(s *gateway.Session, ns dsv.Namespace, key string) (request.KeyState, error)
+	AcquireCPU(ctx context.Context, s *gateway.Session) (end func(), _ error)
 }
 
 // Process is [envfile.Process] for the caller of a session.
-func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req envfile.Request) (dsv.Env, error) {
+func Process(ctx context.Context, secrets Secrets, s *gateway.Session, req envfile.Request) (dsv.Env, error) {
 	c := sessionAdapter{secrets, s}
 	req.Quota = c
 	return envfile.Process(ctx, c, req)
@@ -31,7 +31,7 @@ func Process(ctx context.Context, secrets Secrets, s *coordinator.Session, req e
 // sessionAdapter implements the interfaces of package envfile for one session.
 type sessionAdapter struct {
 	secrets Secrets
-	session *coordinator.Session
+	session *gateway.Session
 }
 
 func (c sessionAdapter) Read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
@@ -53,11 +53,11 @@ func (c sessionAdapter) Answered(_ context.Context, ns dsv.Namespace, key string
 func (c sessionAdapter) Caller(context.Context, []dsv.Path) (envfile.Caller, error) { return c, nil }
 
 func (c sessionAdapter) Authorize(verbs auth.Verb, p dsv.Path) error {
-	return c.session.Authorize(coordinator.OnSecret(verbs, p))
+	return c.session.Authorize(gateway.OnSecret(verbs, p))
 }
 
 func (c sessionAdapter) Can(verbs auth.Verb, p dsv.Path) bool {
-	return c.session.Can(coordinator.OnSecret(verbs, p))
+	return c.session.Can(gateway.OnSecret(verbs, p))
 }
 
 func (c sessionAdapter) String() string { return c.session.Caller.String() }

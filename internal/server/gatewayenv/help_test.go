@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/envfile"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -22,7 +22,7 @@ func path(key string) dsv.Path { return core.Path("app", key) }
 
 // request is a request in the namespace of path, under an idempotency key or "".
 func request(q dsv.EnvRequest, key string) envfile.Request {
-	return envfile.Request{EnvRequest: q, Namespace: path("K").NS, Meta: coordinator.Meta{IdempotencyKey: key}}
+	return envfile.Request{EnvRequest: q, Namespace: path("K").NS, Meta: gateway.Meta{IdempotencyKey: key}}
 }
 
 func plain(s string) envfile.Request { return request(dsv.EnvRequest{Text: []byte(s)}, "") }
@@ -30,7 +30,7 @@ func plain(s string) envfile.Request { return request(dsv.EnvRequest{Text: []byt
 func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
 	t.Helper()
 	op := dsv.Op{Kind: dsv.OpPut, Key: path(key).Key, Value: dsv.SecretOf([]byte(value))}
-	w, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
+	w, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, gateway.Meta{})
 	if err != nil {
 		t.Fatalf("put %s at %s: %v", key, n.ID, err)
 	}
@@ -39,7 +39,7 @@ func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
 
 func remove(n *core.Node, key string) error {
 	op := dsv.Op{Kind: dsv.OpDelete, Key: path(key).Key}
-	_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path(key).NS, op, gateway.Meta{})
 	return err
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	shared "github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -34,11 +34,11 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 
 // overtaken lets something happen just after a file has first found its idempotency key unused.
 type overtaken struct {
-	*coordinator.Secrets
+	*gateway.Secrets
 	by func()
 }
 
-func (o overtaken) IdempotencyKeyState(s *coordinator.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
+func (o overtaken) IdempotencyKeyState(s *gateway.Session, ns dsv.Namespace, key string) (shared.KeyState, error) {
 	defer o.by()
 	return o.Secrets.IdempotencyKeyState(s, ns, key)
 }

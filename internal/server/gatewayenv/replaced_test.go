@@ -6,18 +6,18 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // beforeWrite lets something happen just before a file uses up its idempotency key.
 type beforeWrite struct {
-	*coordinator.Secrets
+	*gateway.Secrets
 	do func()
 }
 
-func (b beforeWrite) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+func (b beforeWrite) Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m gateway.Meta) (dsv.Written, error) {
 	b.do()
 	return b.Secrets.Write(ctx, s, ns, op, m)
 }
@@ -28,7 +28,7 @@ func TestAnUnchangedFileSparesASecretThatHasTakenTheName(t *testing.T) {
 			n, p := c.Nodes[0], path("K")
 			put(t, n, "K", "mine")
 			replace := sync.OnceFunc(func() {
-				_, err := n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, coordinator.Meta{})
+				_, err := n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, dsv.Op{Kind: dsv.OpPurge, Key: p.Key}, gateway.Meta{})
 				c.Must(err)
 				put(t, n, "K", "theirs")
 			})

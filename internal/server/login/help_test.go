@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -137,9 +137,9 @@ func (w *world) read(n *core.Node, token dsv.Secret) error {
 	return err
 }
 
-func (w *world) write(s *coordinator.Session, path dsv.Path, key string) (dsv.Written, error) {
+func (w *world) write(s *gateway.Session, path dsv.Path, key string) (dsv.Written, error) {
 	op := dsv.Op{Kind: dsv.OpCreate, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}
-	return w.Nodes[0].Gateway.Secrets.Write(w.t.Context(), s, path.NS, op, coordinator.Meta{IdempotencyKey: key})
+	return w.Nodes[0].Gateway.Secrets.Write(w.t.Context(), s, path.NS, op, gateway.Meta{IdempotencyKey: key})
 }
 
 // works checks that a token reads the secret through every node that runs.

@@ -8,12 +8,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-func (w *world) lookUp(as dsv.Secret, ref dsv.TokenRef) (coordinator.Bearer, error) {
+func (w *world) lookUp(as dsv.Secret, ref dsv.TokenRef) (gateway.Bearer, error) {
 	return w.Nodes[1].Gateway.Logins.LookupToken(w.t.Context(), w.Nodes[1].As(as), ref)
 }
 
@@ -157,7 +157,7 @@ func TestEveryHolderAppliesEveryLink(t *testing.T) {
 
 func TestANarrowChildHasItsOwnKeysAndOutcomes(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		as := func(action string) *coordinator.Session {
+		as := func(action string) *gateway.Session {
 			return w.Nodes[0].As(crypt.Must(w.narrow(w.Token, dsv.ChildRequest{Verbs: []string{action}})).Token)
 		}
 		byChild := crypt.Must(w.write(as("create"), core.Path("shop", "A"), "key"))

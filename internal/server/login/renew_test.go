@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/jwt"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
@@ -35,7 +35,7 @@ func (w *world) periodicPass() dsv.Secret {
 
 func (w *world) childFor(parent dsv.Secret, lifetime auth.Lifetime) dsv.Secret {
 	w.t.Helper()
-	l, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(w.t.Context(), w.Nodes[0].As(parent), coordinator.ChildSpec{Lifetime: lifetime})
+	l, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(w.t.Context(), w.Nodes[0].As(parent), gateway.ChildSpec{Lifetime: lifetime})
 	w.Must(err)
 	return l.Token
 }
@@ -282,7 +282,7 @@ func TestNothingLastsLongerBelowLevel6(t *testing.T) {
 		w.wantRefused(pass, dsv.KindUnauthenticated)
 
 		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
-		_, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(t.Context(), w.Nodes[0].Session(), coordinator.ChildSpec{Lifetime: periodic})
+		_, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(t.Context(), w.Nodes[0].Session(), gateway.ChildSpec{Lifetime: periodic})
 		w.wantKind(err, dsv.KindInvalid)
 		expiry, lease := periodic.ForChild(time.Now(), 0)
 		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: expiry, Lease: lease})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -28,7 +28,7 @@ func TestDueDatesAreCountedOnce(t *testing.T) {
 	} {
 		p := core.Path("app", key)
 		op.Kind, op.Key, op.Value = dsv.OpPut, p.Key, dsv.SecretOf([]byte("v"))
-		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{})
+		_, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, gateway.Meta{})
 		c.Must(err)
 	}
 	got, err := replica.Read(n.Rep.Database, func(tx store.Txn) (expiryCounts, error) { return countExpiries(tx, n.Rep.Partitions.Count(), now) })

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/status"
@@ -32,7 +32,7 @@ type openedParts struct {
 	runner  *txn.Runner
 	repair  *repair.Repairer
 	status  *status.Reporter
-	gateway *coordinator.Gateway
+	gateway *gateway.Gateway
 	served  *api.Gateway // gateway, as the API takes it
 }
 
@@ -40,7 +40,7 @@ type openedParts struct {
 func (n *Node) partsOrEmpty() *openedParts { return cmp.Or(n.opened.Load(), &openedParts{}) }
 
 // Gateway returns the part that serves requests, or nil before Ready. It is for tests.
-func (n *Node) Gateway() *coordinator.Gateway { return n.partsOrEmpty().gateway }
+func (n *Node) Gateway() *gateway.Gateway { return n.partsOrEmpty().gateway }
 
 // Reporter returns the part that reports the cluster's status, or nil before Ready. It does not authorize its callers.
 func (n *Node) Reporter() *status.Reporter { return n.partsOrEmpty().status }

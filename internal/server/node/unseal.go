@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
@@ -222,7 +222,7 @@ func (n *Node) openGateway(o *openedParts) {
 		NodeView:   nodeView{n},
 		Timeout:    n.cfg.API.RequestTimeout,
 	})
-	o.gateway = coordinator.New(coordinator.Config{
+	o.gateway = gateway.New(gateway.Config{
 		Member:         o.rep.Member,
 		Log:            o.rep.Log,
 		Health:         o.rep.Health,

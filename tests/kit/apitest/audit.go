@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // This gateway's audit log is empty and complete. Its queries are checked and authorized like real ones.
@@ -21,21 +21,21 @@ var complete = dsv.AuditCoverage{
 	ReadsCompleteSince: dsv.Time{Time: Epoch},
 }
 
-func (c *Gateway) AuditEvents(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ string, _ int) (dsv.AuditEvents, error) {
+func (c *Gateway) AuditEvents(_ context.Context, s *gateway.Session, f dsv.AuditFilter, _ string, _ int) (dsv.AuditEvents, error) {
 	return dsv.AuditEvents{Events: []dsv.AuditEvent{}, AuditCoverage: complete}, s.CheckAudit(f)
 }
 
-func (c *Gateway) AuditRecords(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, after string, _ int) (dsv.AuditRecords, error) {
+func (c *Gateway) AuditRecords(_ context.Context, s *gateway.Session, f dsv.AuditFilter, after string, _ int) (dsv.AuditRecords, error) {
 	page := dsv.AuditRecords{Records: []dsv.AuditRecord{}, Cursor: after, Silent: []dsv.NodeID{}, Gaps: []dsv.AuditProblem{}}
 	return page, s.CheckAudit(f)
 }
 
-func (c *Gateway) AuditReads(_ context.Context, s *coordinator.Session, f dsv.AuditFilter, _ dsv.AuditGrouping) (dsv.AuditReads, error) {
+func (c *Gateway) AuditReads(_ context.Context, s *gateway.Session, f dsv.AuditFilter, _ dsv.AuditGrouping) (dsv.AuditReads, error) {
 	return dsv.AuditReads{Reads: []dsv.AuditUse{}, AuditCoverage: complete}, s.CheckAudit(f)
 }
 
-func (c *Gateway) AuditVerify(_ context.Context, s *coordinator.Session) (dsv.AuditChains, error) {
-	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(coordinator.OnEverything(auth.Audit))
+func (c *Gateway) AuditVerify(_ context.Context, s *gateway.Session) (dsv.AuditChains, error) {
+	return dsv.AuditChains{Chains: []dsv.AuditChain{}}, s.Authorize(gateway.OnEverything(auth.Audit))
 }
 
 // RefusedCaller returns no caller, because this gateway remembers no expired or revoked token.

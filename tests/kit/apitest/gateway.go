@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // Epoch is the instant of the first write; each write is a second later.
@@ -42,8 +42,8 @@ type Gateway struct {
 	state   dsv.Status
 	outcome string
 
-	LastMeta coordinator.Meta // of the last write
-	LastRead dsv.ReadOptions  // of the last Get or Head
+	LastMeta gateway.Meta    // of the last write
+	LastRead dsv.ReadOptions // of the last Get or Head
 }
 
 // New returns an empty gateway that has no tokens.
@@ -152,7 +152,7 @@ var (
 )
 
 // Authenticate implements an interface of api.Gateway, as do all that follow.
-func (c *Gateway) Authenticate(_ context.Context, proof dsv.Secret) (*coordinator.Session, error) {
+func (c *Gateway) Authenticate(_ context.Context, proof dsv.Secret) (*gateway.Session, error) {
 	t, err := auth.ParseToken(proof.Reveal())
 	if err != nil {
 		return nil, err
@@ -161,10 +161,10 @@ func (c *Gateway) Authenticate(_ context.Context, proof dsv.Secret) (*coordinato
 	defer c.mu.Unlock()
 	signer := auth.NewSigner("test", t)
 	caller, err := c.tokenSet().Authenticate(signer, time.Now().UnixMicro())
-	return &coordinator.Session{Caller: caller, Signer: signer}, err
+	return &gateway.Session{Caller: caller, Signer: signer}, err
 }
 
-func (c *Gateway) Write(_ context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+func (c *Gateway) Write(_ context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m gateway.Meta) (dsv.Written, error) {
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
@@ -187,7 +187,7 @@ func (c *Gateway) Write(_ context.Context, s *coordinator.Session, ns dsv.Namesp
 	return w, nil
 }
 
-func (c *Gateway) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (out dsv.BatchResult, err error) {
+func (c *Gateway) Batch(_ context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m gateway.Meta) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return out, err
 	}
@@ -245,11 +245,11 @@ func (c *Gateway) precondition(ns dsv.Namespace, op dsv.Op) error {
 	return nil
 }
 
-func (c *Gateway) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) dsv.Written {
+func (c *Gateway) apply(s *gateway.Session, ns dsv.Namespace, op dsv.Op, m gateway.Meta) dsv.Written {
 	p := dsv.Path{NS: ns, Key: op.Key}
 	list := c.secrets[p]
 	out := dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Version: uint64(len(list))}
-	if op.HasValue() && live(list) && s.Can(coordinator.OnSecret(auth.Read, p)) && bytes.Equal(list[len(list)-1].value, op.Value.Reveal()) {
+	if op.HasValue() && live(list) && s.Can(gateway.OnSecret(auth.Read, p)) && bytes.Equal(list[len(list)-1].value, op.Value.Reveal()) {
 		out.Unchanged, out.Position = true, c.position()
 		return out
 	}
@@ -284,13 +284,13 @@ func (c *Gateway) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m c
 	return out
 }
 
-func (c *Gateway) Status(context.Context, *coordinator.Session) (dsv.Status, error) {
+func (c *Gateway) Status(context.Context, *gateway.Session) (dsv.Status, error) {
 	err := c.enter("status")
 	defer c.mu.Unlock()
 	return c.state, err
 }
 
-func (c *Gateway) Reshare(_ context.Context, _ coordinator.Command, k dsv.KeeperSet) error {
+func (c *Gateway) Reshare(_ context.Context, _ gateway.Command, k dsv.KeeperSet) error {
 	err := c.enter("keepers reshare")
 	defer c.mu.Unlock()
 	c.state.Keepers = nil
@@ -300,7 +300,7 @@ func (c *Gateway) Reshare(_ context.Context, _ coordinator.Command, k dsv.Keeper
 	return err
 }
 
-func (c *Gateway) Rotate(context.Context, coordinator.Command) error {
+func (c *Gateway) Rotate(context.Context, gateway.Command) error {
 	defer c.mu.Unlock()
 	return c.enter("keys rotate")
 }
@@ -327,7 +327,7 @@ func (c *Gateway) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingAppli
 	return dsv.SettingApplied{Missing: []dsv.NodeID{}}, err
 }
 
-func (c *Gateway) ListTokens(context.Context, *coordinator.Session, dsv.TokenQuery) (dsv.TokenPage, error) {
+func (c *Gateway) ListTokens(context.Context, *gateway.Session, dsv.TokenQuery) (dsv.TokenPage, error) {
 	err := c.enter("token list")
 	defer c.mu.Unlock()
 	out := []dsv.Token{}
@@ -338,7 +338,7 @@ func (c *Gateway) ListTokens(context.Context, *coordinator.Session, dsv.TokenQue
 }
 
 // VerifyStore needs two requests, as a long reload does, and finds one difference.
-func (c *Gateway) VerifyStore(_ context.Context, _ *coordinator.Session, reload uint64) (dsv.StoreReport, error) {
+func (c *Gateway) VerifyStore(_ context.Context, _ *gateway.Session, reload uint64) (dsv.StoreReport, error) {
 	err := c.enter("store verify")
 	defer c.mu.Unlock()
 	report := dsv.StoreReport{Node: c.state.Node, Reload: 7}

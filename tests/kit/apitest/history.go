@@ -8,10 +8,10 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/history"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
-func (c *Gateway) NamespaceHistory(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error) {
+func (c *Gateway) NamespaceHistory(_ context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error) {
 	err := c.enter("history")
 	defer c.mu.Unlock()
 	page := history.Page{Options: o}
@@ -22,20 +22,20 @@ func (c *Gateway) NamespaceHistory(_ context.Context, s *coordinator.Session, ns
 	return dsv.NamespaceHistory{Namespace: ns.String(), Entries: entries, Next: next, Position: c.position()}, err
 }
 
-func (c *Gateway) PlanRollback(_ context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
+func (c *Gateway) PlanRollback(_ context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.RollbackOptions) (dsv.RollbackPlan, error) {
 	err := c.enter("rollback")
 	defer c.mu.Unlock()
 	steps := append([]dsv.RollbackStep{}, lists.FilterMap(c.secretsIn(s, ns), history.Rollback{At: o.At, Now: time.Now()}.Step)...)
 	return dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: steps, Position: c.position()}, err
 }
 
-func (c *Gateway) secretsIn(s *coordinator.Session, ns dsv.Namespace) (all []history.Secret) {
+func (c *Gateway) secretsIn(s *gateway.Session, ns dsv.Namespace) (all []history.Secret) {
 	for p, list := range c.secrets {
 		if p.NS == ns {
 			all = append(all, history.Secret{
 				Path:     p,
 				Versions: lists.Map(list, func(v version) dsv.Version { return v.Version }),
-				Allows:   func(verbs auth.Verb) bool { return s.Can(coordinator.OnSecret(verbs, p)) },
+				Allows:   func(verbs auth.Verb) bool { return s.Can(gateway.OnSecret(verbs, p)) },
 			})
 		}
 	}

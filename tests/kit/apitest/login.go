@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/login"
 )
 
@@ -33,7 +33,7 @@ func (c *Gateway) logIn(ctx context.Context, credential dsv.Secret, otherwise ds
 	return c.CreateChild(ctx, nil, dsv.ChildRequest{})
 }
 
-func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv.ChildRequest) (dsv.Login, error) {
+func (c *Gateway) CreateChild(ctx context.Context, _ *gateway.Session, q dsv.ChildRequest) (dsv.Login, error) {
 	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
 	s, err := c.Authenticate(ctx, token)
 	if err != nil {
@@ -46,12 +46,12 @@ func (c *Gateway) CreateChild(ctx context.Context, _ *coordinator.Session, q dsv
 }
 
 // CreateChildFromSpec gives every child token a fixed expiry.
-func (c *Gateway) CreateChildFromSpec(ctx context.Context, s *coordinator.Session, q coordinator.ChildSpec) (dsv.Login, error) {
+func (c *Gateway) CreateChildFromSpec(ctx context.Context, s *gateway.Session, q gateway.ChildSpec) (dsv.Login, error) {
 	return c.CreateChild(ctx, s, dsv.ChildRequest{Life: q.Lifetime.TTL})
 }
 
 // RenewToken only describes a token, since all are static here.
-func (c *Gateway) RenewToken(ctx context.Context, s *coordinator.Session, text dsv.Secret, _ time.Duration) (coordinator.Bearer, error) {
+func (c *Gateway) RenewToken(ctx context.Context, s *gateway.Session, text dsv.Secret, _ time.Duration) (gateway.Bearer, error) {
 	if text.Len() == 0 {
 		return s.Bearer(), nil
 	}
@@ -59,23 +59,23 @@ func (c *Gateway) RenewToken(ctx context.Context, s *coordinator.Session, text d
 }
 
 // RevokeSelf only counts the call.
-func (c *Gateway) RevokeSelf(context.Context, *coordinator.Session) error {
+func (c *Gateway) RevokeSelf(context.Context, *gateway.Session) error {
 	err := c.enter("revoke-self")
 	defer c.mu.Unlock()
 	return err
 }
 
 // LookupToken knows a token by its text, and takes every accessor for the session's own.
-func (c *Gateway) LookupToken(ctx context.Context, s *coordinator.Session, ref dsv.TokenRef) (_ coordinator.Bearer, err error) {
+func (c *Gateway) LookupToken(ctx context.Context, s *gateway.Session, ref dsv.TokenRef) (_ gateway.Bearer, err error) {
 	if ref.Accessor == "" {
 		if s, err = c.Authenticate(ctx, ref.Token); err != nil {
-			return coordinator.Bearer{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token")
+			return gateway.Bearer{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such token")
 		}
 	}
-	return coordinator.Bearer{Caller: s.Caller, Accessor: s.Signer.ID}, nil
+	return gateway.Bearer{Caller: s.Caller, Accessor: s.Signer.ID}, nil
 }
 
 // RevokeToken only counts the call.
-func (c *Gateway) RevokeToken(ctx context.Context, s *coordinator.Session, _ dsv.TokenRef) error {
+func (c *Gateway) RevokeToken(ctx context.Context, s *gateway.Session, _ dsv.TokenRef) error {
 	return c.RevokeSelf(ctx, s)
 }

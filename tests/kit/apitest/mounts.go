@@ -4,32 +4,32 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 func (c *Gateway) AppliedMount(dsv.Namespace) (dsv.Mount, error) { return dsv.Mount{}, nil }
 
-func (c *Gateway) MountOf(context.Context, *coordinator.Session, dsv.Namespace) (dsv.Mount, error) {
+func (c *Gateway) MountOf(context.Context, *gateway.Session, dsv.Namespace) (dsv.Mount, error) {
 	return dsv.Mount{}, errNeedsLog
 }
 
-func (c *Gateway) Mounts(context.Context, *coordinator.Session, string, dsv.Consistency) ([]dsv.Mount, error) {
+func (c *Gateway) Mounts(context.Context, *gateway.Session, string, dsv.Consistency) ([]dsv.Mount, error) {
 	return nil, errNeedsLog
 }
 
-func (c *Gateway) FindUnmounted(context.Context, *coordinator.Session, dsv.Namespace) (string, error) {
+func (c *Gateway) FindUnmounted(context.Context, *gateway.Session, dsv.Namespace) (string, error) {
 	return "", errNeedsLog
 }
 
-func (c *Gateway) EnableMount(context.Context, *coordinator.Session, dsv.Namespace, dsv.MountChange, coordinator.Meta) (dsv.Mount, error) {
+func (c *Gateway) EnableMount(context.Context, *gateway.Session, dsv.Namespace, dsv.MountChange, gateway.Meta) (dsv.Mount, error) {
 	return dsv.Mount{}, errNeedsLog
 }
 
-func (c *Gateway) TuneMount(context.Context, *coordinator.Session, dsv.Namespace, dsv.MountChange, coordinator.Meta) (dsv.Mount, error) {
+func (c *Gateway) TuneMount(context.Context, *gateway.Session, dsv.Namespace, dsv.MountChange, gateway.Meta) (dsv.Mount, error) {
 	return dsv.Mount{}, errNeedsLog
 }
 
-func (c *Gateway) DisableMount(context.Context, *coordinator.Session, dsv.Namespace, bool, coordinator.Meta) error {
+func (c *Gateway) DisableMount(context.Context, *gateway.Session, dsv.Namespace, bool, gateway.Meta) error {
 	return errNeedsLog
 }
 

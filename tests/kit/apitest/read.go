@@ -11,14 +11,14 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
-func (c *Gateway) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) Get(_ context.Context, _ *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	return c.read("get", p, o)
 }
 
-func (c *Gateway) Head(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
+func (c *Gateway) Head(_ context.Context, _ *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	f, err := c.read("head", p, o)
 	f.Value = dsv.Secret{}
 	return f, err
@@ -66,7 +66,7 @@ func (c *Gateway) find(p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
 	return dsv.Found{}, errNotFound
 }
 
-func (c *Gateway) History(_ context.Context, _ *coordinator.Session, p dsv.Path, _ dsv.ReadOptions) (dsv.History, error) {
+func (c *Gateway) History(_ context.Context, _ *gateway.Session, p dsv.Path, _ dsv.ReadOptions) (dsv.History, error) {
 	err := c.enter("history")
 	defer c.mu.Unlock()
 	out := dsv.History{Namespace: p.NS.String(), Key: p.Key.String(), Position: c.position()}
@@ -80,7 +80,7 @@ func (c *Gateway) History(_ context.Context, _ *coordinator.Session, p dsv.Path,
 	return out, err
 }
 
-func (c *Gateway) Shards(_ context.Context, _ *coordinator.Session, p dsv.Path) (dsv.Shards, error) {
+func (c *Gateway) Shards(_ context.Context, _ *gateway.Session, p dsv.Path) (dsv.Shards, error) {
 	err := c.enter("shards")
 	defer c.mu.Unlock()
 	out := dsv.Shards{Namespace: p.NS.String(), Key: p.Key.String()}
@@ -94,7 +94,7 @@ func (c *Gateway) Shards(_ context.Context, _ *coordinator.Session, p dsv.Path) 
 	return out, err
 }
 
-func (c *Gateway) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions, _ ...parse.Selector) (dsv.Names, error) {
+func (c *Gateway) List(_ context.Context, _ *gateway.Session, ns dsv.Namespace, o dsv.ListOptions, _ ...parse.Selector) (dsv.Names, error) {
 	err := c.enter("list")
 	defer c.mu.Unlock()
 	out := dsv.Names{Namespace: ns.String(), Names: []dsv.Name{}, Position: c.position()}
@@ -111,7 +111,7 @@ func (c *Gateway) List(_ context.Context, _ *coordinator.Session, ns dsv.Namespa
 	return out, err
 }
 
-func (c *Gateway) Operation(_ context.Context, _ *coordinator.Session, id dsv.TxID) (dsv.Outcome, error) {
+func (c *Gateway) Operation(_ context.Context, _ *gateway.Session, id dsv.TxID) (dsv.Outcome, error) {
 	err := c.enter("operation")
 	defer c.mu.Unlock()
 	if err == nil && id.T0 > c.offset {
@@ -124,7 +124,7 @@ func (c *Gateway) Operation(_ context.Context, _ *coordinator.Session, id dsv.Tx
 	return out, err
 }
 
-func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.ReadQuery, how dsv.Consistency) (out []coordinator.ReadResult, err error) {
+func (c *Gateway) Read(_ context.Context, _ *gateway.Session, ns dsv.Namespace, asked []gateway.ReadQuery, how dsv.Consistency) (out []gateway.ReadResult, err error) {
 	err = c.enter("read")
 	defer c.mu.Unlock()
 	for _, q := range asked {
@@ -133,12 +133,12 @@ func (c *Gateway) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespa
 		if !q.Value {
 			f.Value = dsv.Secret{}
 		}
-		out = append(out, coordinator.ReadResult{Found: f, Err: missing})
+		out = append(out, gateway.ReadResult{Found: f, Err: missing})
 	}
 	return out, err
 }
 
-func (c *Gateway) Namespaces(_ context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
+func (c *Gateway) Namespaces(_ context.Context, s *gateway.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
 	roots, err := s.AuthorizeListing(o.Prefix)
 	if err != nil {
 		return dsv.Namespaces{}, err
@@ -147,7 +147,7 @@ func (c *Gateway) Namespaces(_ context.Context, s *coordinator.Session, o dsv.Li
 	defer c.mu.Unlock()
 	all := []string{}
 	for p, list := range c.secrets {
-		if slices.ContainsFunc(roots, func(r auth.Prefix) bool { return r.Covers(p.NS) }) && s.Can(coordinator.OnSecret(auth.List, p)) && p.NS.String() > o.After && (o.Deleted || live(list)) {
+		if slices.ContainsFunc(roots, func(r auth.Prefix) bool { return r.Covers(p.NS) }) && s.Can(gateway.OnSecret(auth.List, p)) && p.NS.String() > o.After && (o.Deleted || live(list)) {
 			all = append(all, p.NS.String())
 		}
 	}
@@ -158,7 +158,7 @@ func (c *Gateway) Namespaces(_ context.Context, s *coordinator.Session, o dsv.Li
 	return dsv.Namespaces{Namespaces: all}, err
 }
 
-func (c *Gateway) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
+func (c *Gateway) Changes(_ context.Context, _ *gateway.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
 	if from != nil {
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -173,10 +173,10 @@ func (c *Gateway) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Name
 	return out, err
 }
 
-func (c *Gateway) IdempotencyKeyState(*coordinator.Session, dsv.Namespace, string) (request.KeyState, error) {
+func (c *Gateway) IdempotencyKeyState(*gateway.Session, dsv.Namespace, string) (request.KeyState, error) {
 	return request.KeyUndecided, nil
 }
 
-func (c *Gateway) AcquireCPU(context.Context, *coordinator.Session) (func(), error) {
+func (c *Gateway) AcquireCPU(context.Context, *gateway.Session) (func(), error) {
 	return func() {}, nil
 }

@@ -7,13 +7,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // WatchTree has the offset of the one partition as its cursor.
-func (c *Gateway) WatchTree(_ context.Context, s *coordinator.Session, below, cursor string) (dsv.TreeChanges, error) {
+func (c *Gateway) WatchTree(_ context.Context, s *gateway.Session, below, cursor string) (dsv.TreeChanges, error) {
 	tree, _ := auth.ParsePrefix(below) // The route has checked it.
-	if err := s.Authorize(coordinator.Access{Scope: coordinator.ScopeTree, Verbs: auth.Watch, Tree: tree}); err != nil {
+	if err := s.Authorize(gateway.Access{Scope: gateway.ScopeTree, Verbs: auth.Watch, Tree: tree}); err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	since, _ := strconv.ParseInt(cursor, 10, 64)

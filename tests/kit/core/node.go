@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/placement"
 	"github.com/dsvault/dsv/internal/repair"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/login"
 	"github.com/dsvault/dsv/internal/server/peer"
@@ -51,7 +51,7 @@ type Node struct {
 	Logins  *login.Service
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
-	Gateway *coordinator.Gateway
+	Gateway *gateway.Gateway
 	inc     dsv.Incarnation
 
 	running          atomic.Pointer[replica.Replica] // Rep, for other goroutines
@@ -186,7 +186,7 @@ func (n *Node) Open(rc replica.Config) error {
 		TriggerBuffer: buffer,
 		Logger:        c.log,
 	})
-	n.Gateway = coordinator.New(n.GatewayConfig(noProbe{}))
+	n.Gateway = gateway.New(n.GatewayConfig(noProbe{}))
 	n.Pool.Start(context.Background())
 	n.stopInfoExchange = n.startInfoExchange()
 	from, err := n.Rep.Cursors()
@@ -205,9 +205,9 @@ func (n *Node) Open(rc replica.Config) error {
 }
 
 // GatewayConfig returns the configuration of a gateway on this node, whose status asks probe about the members.
-func (n *Node) GatewayConfig(probe status.NodeView) coordinator.Config {
-	timeout := cmp.Or(n.c.opt.Timeout, coordinator.DefaultTimeout)
-	return coordinator.Config{
+func (n *Node) GatewayConfig(probe status.NodeView) gateway.Config {
+	timeout := cmp.Or(n.c.opt.Timeout, gateway.DefaultTimeout)
+	return gateway.Config{
 		Member:     n.Rep.Member,
 		Log:        n.Rep.Log,
 		Health:     n.Rep.Health,
@@ -368,10 +368,10 @@ func (n *Node) dropStore() {
 }
 
 // Session returns the session, at this node, of the caller who may do everything.
-func (n *Node) Session() *coordinator.Session { return n.As(n.c.Token) }
+func (n *Node) Session() *gateway.Session { return n.As(n.c.Token) }
 
 // As returns the session of the caller with this token.
-func (n *Node) As(token dsv.Secret) *coordinator.Session {
+func (n *Node) As(token dsv.Secret) *gateway.Session {
 	n.c.T.Helper()
 	s, err := n.Gateway.Auth.Authenticate(context.Background(), token)
 	n.c.Must(err)
@@ -380,7 +380,7 @@ func (n *Node) As(token dsv.Secret) *coordinator.Session {
 
 // Put stores a secret through the node.
 func (n *Node) Put(path dsv.Path, value string) (dsv.Written, error) {
-	return n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
+	return n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, gateway.Meta{})
 }
 
 // Rank returns the node's rank among the holders of a namespace, or -1 if it is no holder.

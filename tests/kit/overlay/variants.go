@@ -73,24 +73,24 @@ var Variants = []Variant{
 
 	// A node says 404 from its own state, which may lag.
 	{Name: "404-from-lagging-state", Seed: 1, Edits: []Edit{
-		{"internal/server/coordinator/read.go", "if r.confirmed && !r.needsShards() {", "if r.confirmed && !r.needsShards() || r.match.err == errNotFound {"}}},
+		{"internal/server/gateway/read.go", "if r.confirmed && !r.needsShards() {", "if r.confirmed && !r.needsShards() || r.match.err == errNotFound {"}}},
 	// A reader ignores the transactions that holders have staged.
 	{Name: "reader-without-staged", Seed: 1, Edits: []Edit{
-		{"internal/server/coordinator/read_staged.go", "range a.Staged {", "range a.Staged[:0] {"}}},
+		{"internal/server/gateway/read_staged.go", "range a.Staged {", "range a.Staged[:0] {"}}},
 	// A reader ignores the place of the newest change of the secret.
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
-		{"internal/server/coordinator/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
+		{"internal/server/gateway/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
 	// A reader ignores the place of the newest change of owners.
 	{Name: "reader-without-owners", Seed: 49, Edits: []Edit{
-		{"internal/server/coordinator/read_gather.go", "r.decided, answer.Decided, answer.OwnersChangedAt", "r.decided, answer.Decided"}}},
+		{"internal/server/gateway/read_gather.go", "r.decided, answer.Decided, answer.OwnersChangedAt", "r.decided, answer.Decided"}}},
 	// Stores acknowledge before a change of owners is known.
 	{Name: "ack-before-owners-known", Seed: 77, Edits: []Edit{
 		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/server/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(any(r.secrets.cfg.Status).(interface{ Members() []dsv.MemberStatus }).Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
-		{"internal/server/coordinator/secrets.go", "type Secrets struct {", "type Secrets struct { cfg Config;"},
-		{"internal/server/coordinator/secrets.go", "return &Secrets{", "return &Secrets{ cfg: cfg,"},
+		{"internal/server/gateway/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(any(r.secrets.cfg.Status).(interface{ Members() []dsv.MemberStatus }).Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
+		{"internal/server/gateway/secrets.go", "type Secrets struct {", "type Secrets struct { cfg Config;"},
+		{"internal/server/gateway/secrets.go", "return &Secrets{", "return &Secrets{ cfg: cfg,"},
 		{"internal/server/status/status.go", "// New returns a Reporter.", "func (rp *Reporter) Members() []dsv.MemberStatus { return rp.cfg.Probe.Members() }"}}},
 
 	// Shards.
@@ -98,7 +98,7 @@ var Variants = []Variant{
 	// Combine takes shards of any share set. No reader gives it such, so this one keeps those of the version before.
 	{Name: "combine-ignores-share-set", Seed: 1, Edits: []Edit{
 		{"internal/shard/combine.go", "ok && bytes.Equal(v.digest, digest)", "ok && digest != nil"},
-		{"internal/server/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
+		{"internal/server/gateway/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/format.go", "!bytes.Equal(Digest(encoded), digest)", "false && !bytes.Equal(Digest(encoded), digest)"}}},

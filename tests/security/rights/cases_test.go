@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -55,7 +55,7 @@ func TestMembersRefuseByThemselves(t *testing.T) {
 		s, err := c.unchecked().Auth.Authenticate(t.Context(), one)
 		c.Must(err)
 		op := dsv.Op{Kind: dsv.OpPut, Key: mine.Key, Value: dsv.SecretOf([]byte("guess"))}
-		guess := coordinator.Meta{Preconditions: []request.Precondition{{Key: sibling.Key, Version: 1}}}
+		guess := gateway.Meta{Preconditions: []request.Precondition{{Key: sibling.Key, Version: 1}}}
 		if _, err := c.gateway.Gateway.Secrets.Batch(t.Context(), s, mine.NS, []dsv.Op{op}, guess); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a precondition on a sibling: %v", err)
 		}

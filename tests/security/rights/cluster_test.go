@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/server/api"
 	v1 "github.com/dsvault/dsv/internal/server/api/v1"
 	"github.com/dsvault/dsv/internal/server/api/vault"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -54,7 +54,7 @@ func (c *cluster) unchecked() *api.Gateway {
 // allRights gives every caller all rights.
 type allRights struct{ api.Authenticator }
 
-func (u allRights) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
+func (u allRights) Authenticate(ctx context.Context, token dsv.Secret) (*gateway.Session, error) {
 	s, err := u.Authenticator.Authenticate(ctx, token)
 	if err == nil {
 		s.Caller = new(*s.Caller)

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -95,7 +95,7 @@ func TestNothingStaysInMemory(t *testing.T) {
 			t.Helper()
 			value := dsv.SecretOf(bytes.Repeat(mark, times))
 			defer value.Wipe()
-			_, err := n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: kind, Key: path.Key, Value: value}, coordinator.Meta{})
+			_, err := n.Gateway.Secrets.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: kind, Key: path.Key, Value: value}, gateway.Meta{})
 			c.Must(err)
 		}
 		write(dsv.OpCreate, 100)

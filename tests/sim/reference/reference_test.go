@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -158,7 +158,7 @@ func writeAtRandom(t *testing.T, n *core.Node, r *rand.Rand) {
 		if op.All = op.Kind == dsv.OpDestroy; op.HasValue() {
 			op.Value = dsv.SecretOf(fmt.Append(nil, r.IntN(2)))
 		}
-		_, _ = n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{IdempotencyKey: fmt.Sprint(r.IntN(200))})
+		_, _ = n.Gateway.Secrets.Write(t.Context(), n.Session(), path.NS, op, gateway.Meta{IdempotencyKey: fmt.Sprint(r.IntN(200))})
 		time.Sleep(time.Duration(r.IntN(3)) * time.Millisecond)
 	}
 }

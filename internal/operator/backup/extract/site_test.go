@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -97,7 +97,7 @@ func (s *site) write(name string, op dsv.Op) {
 	s.t.Helper()
 	op.Key = pathOf(name).Key
 	n := s.Nodes[0]
-	_, err := n.Gateway.Secrets.Write(s.t.Context(), n.Session(), pathOf(name).NS, op, coordinator.Meta{})
+	_, err := n.Gateway.Secrets.Write(s.t.Context(), n.Session(), pathOf(name).NS, op, gateway.Meta{})
 	s.Must(err)
 }
 

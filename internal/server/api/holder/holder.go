@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // Protocol is the protocol for [api.Config.Direct].
@@ -42,20 +42,20 @@ func (p Protocol) Routes() []api.Route {
 	})
 	return append(native,
 		api.Route{Method: http.MethodGet, Pattern: direct.PathConfig, Guard: api.Signed, Handle: p.config},
-		loginRoute(direct.PathLoginKeys, coordinator.DirectLogin.Keys),
-		loginRoute(direct.PathLoginTerms, coordinator.DirectLogin.Terms),
-		loginRoute(direct.PathLoginEndorse, coordinator.DirectLogin.Endorse),
+		loginRoute(direct.PathLoginKeys, gateway.DirectLogin.Keys),
+		loginRoute(direct.PathLoginTerms, gateway.DirectLogin.Terms),
+		loginRoute(direct.PathLoginEndorse, gateway.DirectLogin.Endorse),
 		multipartRoute(direct.PathRead, read),
 		multipartRoute(direct.PathPrepare, prepare),
 		multipartRoute(direct.PathCommit, commit),
-		messageRoute(direct.PathRights, coordinator.Holder.Rights),
-		messageRoute(direct.PathCopy, coordinator.Holder.Copy),
-		messageRoute(direct.PathKey, coordinator.Holder.Key),
-		messageRoute(direct.PathBegin, coordinator.Holder.Begin),
-		messageRoute(direct.PathOutcome, coordinator.Holder.Outcome),
-		messageRoute(direct.PathChild, coordinator.Holder.Child),
-		messageRoute(direct.PathLookup, coordinator.Holder.Lookup),
-		messageRoute(direct.PathRevoke, coordinator.Holder.Revoke),
+		messageRoute(direct.PathRights, gateway.Holder.Rights),
+		messageRoute(direct.PathCopy, gateway.Holder.Copy),
+		messageRoute(direct.PathKey, gateway.Holder.Key),
+		messageRoute(direct.PathBegin, gateway.Holder.Begin),
+		messageRoute(direct.PathOutcome, gateway.Holder.Outcome),
+		messageRoute(direct.PathChild, gateway.Holder.Child),
+		messageRoute(direct.PathLookup, gateway.Holder.Lookup),
+		messageRoute(direct.PathRevoke, gateway.Holder.Revoke),
 	)
 }
 
@@ -66,7 +66,7 @@ func (p Protocol) config(c *api.Call) error {
 
 // multipartRoute returns a route whose handler gets the decoded message and the binary parts that follow it. They are
 // wiped when it returns.
-func multipartRoute[Q any](path string, handle func(*api.Call, coordinator.Holder, Q, [][]byte) error) api.Route {
+func multipartRoute[Q any](path string, handle func(*api.Call, gateway.Holder, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
 		return receive(c, direct.MaxBody, func(q Q, parts [][]byte) error {
 			return handle(c, c.Gateway.EndToEnd.Holder(c.Session), q, parts)
@@ -75,7 +75,7 @@ func multipartRoute[Q any](path string, handle func(*api.Call, coordinator.Holde
 }
 
 // loginRoute returns the route for one step of an end-to-end login. It needs no token.
-func loginRoute[A any](path string, serve func(coordinator.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
+func loginRoute[A any](path string, serve func(gateway.DirectLogin, context.Context, direct.Login) (A, error)) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Signed, Handle: func(c *api.Call) error {
 		member, err := c.DirectLogin()
 		if err != nil {
@@ -110,21 +110,21 @@ func receive[Q any](c *api.Call, limit int, handle func(Q, [][]byte) error) erro
 }
 
 // messageRoute returns a route that takes one message and answers with one.
-func messageRoute[Q, A any](path string, serve func(coordinator.Holder, context.Context, Q) (A, error)) api.Route {
-	return multipartRoute(path, func(c *api.Call, h coordinator.Holder, q Q, _ [][]byte) error {
+func messageRoute[Q, A any](path string, serve func(gateway.Holder, context.Context, Q) (A, error)) api.Route {
+	return multipartRoute(path, func(c *api.Call, h gateway.Holder, q Q, _ [][]byte) error {
 		response, err := serve(h, c.Context(), q)
 		return send(c, response, err)
 	})
 }
 
-func read(c *api.Call, h coordinator.Holder, q direct.Read, _ [][]byte) error {
+func read(c *api.Call, h gateway.Holder, q direct.Read, _ [][]byte) error {
 	got, err := h.Read(c.Context(), q)
 	defer crypt.Wipe(got.Shards)
 	progress, _ := json.Marshal(got.Progress) // Plain fields always encode.
 	return send(c, got.Items, err, append([][]byte{progress}, got.Shards...)...)
 }
 
-func prepare(c *api.Call, h coordinator.Holder, q direct.Prepare, parts [][]byte) error {
+func prepare(c *api.Call, h gateway.Holder, q direct.Prepare, parts [][]byte) error {
 	if len(parts) == 0 {
 		return direct.ErrMalformed
 	}
@@ -137,7 +137,7 @@ func prepare(c *api.Call, h coordinator.Holder, q direct.Prepare, parts [][]byte
 	return send(c, ack, err)
 }
 
-func commit(c *api.Call, h coordinator.Holder, q direct.Commit, parts [][]byte) error {
+func commit(c *api.Call, h gateway.Holder, q direct.Commit, parts [][]byte) error {
 	if len(parts) != 1 {
 		return direct.ErrMalformed
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // auditRoute returns a route under /v1/audit. The namespace is in the query, so the gateway authorizes it.
 func auditRoute(name string, query func(call) (any, error), params ...string) api.Route {
 	handle := func(c call) error {
-		c.ExtendDeadline(coordinator.AuditTimeout)
+		c.ExtendDeadline(gateway.AuditTimeout)
 		result, err := query(c)
 		if err != nil {
 			return err

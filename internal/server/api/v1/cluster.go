@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // metrics is GET /metrics.
@@ -81,7 +81,7 @@ func (c call) rotate() error {
 
 // signedCommand returns the admin command that the request and its body make up. The header DSV-Signature has the id of
 // an admin token, a dot, and the signature in base64url without padding.
-func (c call) signedCommand(body []byte) (m coordinator.Command, err error) {
+func (c call) signedCommand(body []byte) (m gateway.Command, err error) {
 	author, signature, _ := strings.Cut(c.Header("Dsv-Signature"), ".")
 	m.Author = author
 	m.Payload = append([]byte(c.Route.Method+" "+c.Route.Pattern+"\n"), body...)

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
 	v1 "github.com/dsvault/dsv/internal/server/api/v1"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -24,17 +24,17 @@ import (
 type impatient struct {
 	*apitest.Gateway
 	token   dsv.Secret
-	session coordinator.Session
+	session gateway.Session
 }
 
-func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
+func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*gateway.Session, error) {
 	if token.Equal(c.token) {
 		return &c.session, nil
 	}
 	return c.Gateway.Authenticate(ctx, token)
 }
 
-func (impatient) Changes(context.Context, *coordinator.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
+func (impatient) Changes(context.Context, *gateway.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
 	return dsv.Changes{}, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // mounts is GET /v1/cluster/mounts.
@@ -19,7 +19,7 @@ func (c call) mounts() error {
 func (c call) mount() error {
 	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, c.Path.NS)
 	if err == nil && (mount.Path == "" || mount.Disabled) {
-		return coordinator.ErrNoMount
+		return gateway.ErrNoMount
 	}
 	return c.reply(mount, err)
 }
@@ -49,7 +49,7 @@ func (c call) setMount() error {
 	if c.Route.Method == http.MethodPatch {
 		set = c.Gateway.Mounts.TuneMount
 	}
-	return c.reply(set(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID}))
+	return c.reply(set(c.Context(), c.Session, c.Path.NS, change, gateway.Meta{RequestID: c.ID}))
 }
 
 // disableMount is DELETE …/mount.
@@ -58,8 +58,8 @@ func (c call) disableMount() error {
 	if err != nil {
 		return err
 	}
-	ctx := c.ExtendDeadline(coordinator.DisableTimeout)
-	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, c.Path.NS, keep, coordinator.Meta{RequestID: c.ID}); err != nil {
+	ctx := c.ExtendDeadline(gateway.DisableTimeout)
+	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, c.Path.NS, keep, gateway.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}
 	return c.SendEmpty(http.StatusNoContent)

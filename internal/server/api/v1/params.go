@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // repeatable lists the parameters that a query may have more than once.
@@ -138,8 +138,8 @@ func (c call) ifMatch() (*uint64, error) {
 }
 
 // writeMeta reads the headers that go with every write.
-func (c call) writeMeta() (m coordinator.Meta, err error) {
-	m = coordinator.Meta{
+func (c call) writeMeta() (m gateway.Meta, err error) {
+	m = gateway.Meta{
 		RequestID:      c.ID,
 		IdempotencyKey: c.Header("Idempotency-Key"),
 		RequestedAt:    time.Now().UTC().Truncate(time.Microsecond),

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -304,7 +304,7 @@ func TestMetaReachesTheVault(t *testing.T) {
 	token := v.Token(auth.AllVerbs, "")
 	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`,
 		"Idempotency-Key: order 7", "DSV-Requested-At: 2025-12-24T18:00:00.1234567+01:00", "X-Request-ID: r1"), 201)
-	want := coordinator.Meta{RequestID: "r1", IdempotencyKey: "order 7", RequestedAt: time.Date(2025, 12, 24, 17, 0, 0, 123456000, time.UTC)}
+	want := gateway.Meta{RequestID: "r1", IdempotencyKey: "order 7", RequestedAt: time.Date(2025, 12, 24, 17, 0, 0, 123456000, time.UTC)}
 	if !reflect.DeepEqual(v.LastMeta, want) {
 		t.Errorf("got %+v, want %+v", v.LastMeta, want)
 	}

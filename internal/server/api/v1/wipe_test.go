@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -26,12 +26,12 @@ func (w *valueRecorder) note(s dsv.Secret) {
 	w.given = append(w.given, s)
 }
 
-func (w *valueRecorder) Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+func (w *valueRecorder) Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m gateway.Meta) (dsv.Written, error) {
 	w.note(op.Value)
 	return w.Gateway.Write(ctx, s, ns, op, m)
 }
 
-func (w *valueRecorder) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
+func (w *valueRecorder) Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m gateway.Meta) (dsv.BatchResult, error) {
 	for _, op := range ops {
 		w.note(op.Value)
 	}

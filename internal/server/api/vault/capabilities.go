@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // capabilityOf names what each method needs in a policy of Vault.
@@ -80,7 +80,7 @@ func (c *call) mayNotChangeMount(route api.Route, path string) bool {
 	}
 	at := c.protocol.locate(c.namespace(), path)
 	mount, err := namespaceAt(join(at.namespace, wildcard(route.Pattern, prefix+at.path)))
-	return err != nil || !c.Session.Can(coordinator.OnMount(mount))
+	return err != nil || !c.Session.Can(gateway.OnMount(mount))
 }
 
 // hasVerbs reports whether the caller has a route's verbs at a target. A folder stands for the secrets in it.
@@ -90,19 +90,19 @@ func (c *call) hasVerbs(route api.Route, t target) bool {
 	}
 	if route.Guard == api.Secret && !t.isFolder() {
 		path, err := t.secret()
-		return err == nil && c.Session.Can(coordinator.OnSecret(route.Verbs, path))
+		return err == nil && c.Session.Can(gateway.OnSecret(route.Verbs, path))
 	}
 	ns, err := t.folder()
 	switch {
 	case err != nil:
 		return false
 	case route.Guard == api.Secret:
-		return c.Session.Can(coordinator.OnNamespace(route.Verbs, ns))
+		return c.Session.Can(gateway.OnNamespace(route.Verbs, ns))
 	case route.Guard == api.Namespace && route.Write:
-		return c.Session.Can(coordinator.OnWholeTree(route.Verbs, auth.PrefixOf(ns)))
+		return c.Session.Can(gateway.OnWholeTree(route.Verbs, auth.PrefixOf(ns)))
 	case route.Guard == api.Namespace:
-		return c.Session.Can(coordinator.AnyOnNamespace(route.Verbs, ns))
+		return c.Session.Can(gateway.AnyOnNamespace(route.Verbs, ns))
 	}
 	tree, err := auth.ParsePrefix(ns.String())
-	return err == nil && c.Session.Can(coordinator.Access{Scope: coordinator.ScopeTree, Verbs: route.Verbs, Tree: tree})
+	return err == nil && c.Session.Can(gateway.Access{Scope: gateway.ScopeTree, Verbs: route.Verbs, Tree: tree})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // The settings that a secret and a mount both have.
@@ -76,7 +76,7 @@ func (c *call) writeConfig() error {
 	if change == (dsv.LimitsChange{}) {
 		return c.replyEmpty()
 	}
-	_, err = c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, coordinator.Meta{RequestID: c.ID})
+	_, err = c.Gateway.Secrets.SetLimits(c.Context(), c.Session, c.Path.NS, change, gateway.Meta{RequestID: c.ID})
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (c *call) writeConfig() error {
 
 // mountRequiresCAS reports whether the namespaces of the request's secret require CAS, if the caller may know.
 func (c *call) mountRequiresCAS() bool {
-	if !c.Session.Can(coordinator.AnyOnNamespace(auth.Read|auth.List, c.Path.NS)) {
+	if !c.Session.Can(gateway.AnyOnNamespace(auth.Read|auth.List, c.Path.NS)) {
 		return false
 	}
 	limits, err := c.inheritedLimits()

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // listNames is LIST and SCAN {mount}/metadata/*, and {mount}/* in version 1.
@@ -33,7 +33,7 @@ func (c *call) listDetails() error {
 		if err != nil {
 			return err
 		}
-		if !c.Session.Can(coordinator.OnSecret(auth.History, path)) {
+		if !c.Session.Can(gateway.OnSecret(auth.History, path)) {
 			continue
 		}
 		metadata, err := c.metadataOf(path)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // unrecordedMount returns the mount that is reported to clients for a first segment that is not a recorded mount.
@@ -41,7 +41,7 @@ func (c *call) mountOf(path string) (dsv.Mount, error) {
 	if err != nil {
 		return dsv.Mount{}, err
 	}
-	if err := c.Session.Authorize(coordinator.InMount(first)); err != nil {
+	if err := c.Session.Authorize(gateway.InMount(first)); err != nil {
 		return dsv.Mount{}, err
 	}
 	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, mountScope(c.namespace(), path))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 const (
@@ -29,7 +29,7 @@ func (c *call) readMountRequest() (q mountRequest, err error) {
 	if q.path, err = c.mountPath(c.wildcard()); err != nil {
 		return q, err
 	}
-	if err := c.Session.Authorize(coordinator.InMount(q.path)); err != nil {
+	if err := c.Session.Authorize(gateway.InMount(q.path)); err != nil {
 		return q, err
 	}
 	body, err := c.readParams(maxParams)
@@ -104,11 +104,11 @@ func (c *call) enableMount() error {
 	q.change.DefaultLeaseSeconds = unlessZero(q.change.DefaultLeaseSeconds)
 	q.change.MaxLeaseSeconds = unlessZero(q.change.MaxLeaseSeconds)
 
-	if q.change.Version == 2 && !c.Session.Can(coordinator.OnMount(q.path)) && c.isVersion2Already() {
+	if q.change.Version == 2 && !c.Session.Can(gateway.OnMount(q.path)) && c.isVersion2Already() {
 		return c.replyUnrecorded(q.change)
 	}
-	mount, err := c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
-	if err == coordinator.ErrMountLevel && q.change.Version == 2 && c.isVersion2Already() {
+	mount, err := c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, gateway.Meta{RequestID: c.ID})
+	if err == gateway.ErrMountLevel && q.change.Version == 2 && c.isVersion2Already() {
 		return c.replyUnrecorded(q.change)
 	}
 	if err != nil {
@@ -163,10 +163,10 @@ func (c *call) tuneMount() error {
 	case mount.Version == 2 && q.change.Version == 1:
 		return invalid("cannot downgrade mount from version 2")
 	}
-	_, err = c.Gateway.Mounts.TuneMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+	_, err = c.Gateway.Mounts.TuneMount(c.Context(), c.Session, q.path, q.change, gateway.Meta{RequestID: c.ID})
 	if dsv.KindOf(err) == dsv.KindNotFound {
 		q.change.Adopt = true // Nobody has enabled it, so nobody expects it to own its secrets.
-		_, err = c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, coordinator.Meta{RequestID: c.ID})
+		_, err = c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, gateway.Meta{RequestID: c.ID})
 	}
 	if err != nil {
 		return err
@@ -180,8 +180,8 @@ func (c *call) disableMount() error {
 	if err != nil {
 		return err
 	}
-	ctx := c.ExtendDeadline(coordinator.DisableTimeout)
-	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, path, false, coordinator.Meta{RequestID: c.ID}); err != nil {
+	ctx := c.ExtendDeadline(gateway.DisableTimeout)
+	if err := c.Gateway.Mounts.DisableMount(ctx, c.Session, path, false, gateway.Meta{RequestID: c.ID}); err != nil {
 		return err
 	}
 	return c.replyEmpty()

@@ -3,7 +3,7 @@ package vault
 import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // defaultMount is where clients look unless they are told otherwise. It is listed even while it is empty.
@@ -56,7 +56,7 @@ func (c *call) mounts() (object, error) {
 	}
 	for name := range used {
 		path, err := c.mountPath(name)
-		if name == "" || err != nil || mounts[name+"/"] != nil || !c.Session.Can(coordinator.InMount(path)) {
+		if name == "" || err != nil || mounts[name+"/"] != nil || !c.Session.Can(gateway.InMount(path)) {
 			continue
 		}
 		if hasRecordedMounts[name] { // Beside kv/prod/, kv/ is a mount only while it has secrets of its own.
@@ -82,7 +82,7 @@ func (t *tree) firstSegments(root auth.Prefix) (map[string]bool, error) {
 			names[firstSegment(t.clientNameOf(reached.String()))] = true
 		}
 	}
-	if !t.Session.Can(coordinator.Access{Scope: coordinator.ScopeTree, Verbs: auth.List, Tree: root}) {
+	if !t.Session.Can(gateway.Access{Scope: gateway.ScopeTree, Verbs: auth.List, Tree: root}) {
 		return names, nil
 	}
 	folders, err := t.folders(root.String(), false)

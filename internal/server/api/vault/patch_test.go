@@ -11,18 +11,18 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/api/vault"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // afterRead lets something happen between the read and the write of a patch.
 type afterRead struct {
-	*coordinator.Secrets
+	*gateway.Secrets
 	do func()
 }
 
-func (a afterRead) Entry(ctx context.Context, s *coordinator.Session, p dsv.Path, version uint64) (coordinator.Entry, error) {
+func (a afterRead) Entry(ctx context.Context, s *gateway.Session, p dsv.Path, version uint64) (gateway.Entry, error) {
 	defer a.do()
 	return a.Secrets.Entry(ctx, s, p, version)
 }
@@ -40,7 +40,7 @@ func TestAnOvertakenPatchBeginsAgain(t *testing.T) {
 		n := c.Nodes[0]
 		write := func(ops ...dsv.Op) {
 			for _, op := range ops {
-				if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, coordinator.Meta{}); err != nil {
+				if _, err := n.Gateway.Secrets.Write(t.Context(), n.Session(), p.NS, op, gateway.Meta{}); err != nil {
 					t.Error(err)
 				}
 			}

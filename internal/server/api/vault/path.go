@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 const (
@@ -21,7 +21,7 @@ func firstSegment(path string) string {
 
 // isBuiltIn reports whether a path begins with a mount that every Vault has.
 func isBuiltIn(path string) bool {
-	return slices.Contains(coordinator.BuiltInMounts, firstSegment(path))
+	return slices.Contains(gateway.BuiltInMounts, firstSegment(path))
 }
 
 // cutNamespace splits a path in front of its first built-in mount. rest is "" if there is none before an endpoint.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // versionState is a version in the metadata of its secret.
@@ -22,7 +22,7 @@ type versionInfo struct {
 	Custom  map[string]string `json:"custom_metadata"`
 }
 
-func stateOf(e coordinator.Entry) versionState {
+func stateOf(e gateway.Entry) versionState {
 	state := versionState{Deletion: timestamp(e.DeletionTime), Destroyed: e.State == dsv.VersionDestroyed}
 	if len(e.Intervals) > 0 {
 		state.Created = timestamp(e.Intervals[0].From)
@@ -30,7 +30,7 @@ func stateOf(e coordinator.Entry) versionState {
 	return state
 }
 
-func infoOf(e coordinator.Entry) versionInfo {
+func infoOf(e gateway.Entry) versionInfo {
 	return versionInfo{versionState: stateOf(e), Version: e.Version.Version, Custom: customMetadata(e.Labels)}
 }
 
@@ -43,7 +43,7 @@ func timestamp(t dsv.Time) string {
 
 // entry reads a version, or the last one if version is not positive. Its value is the JSON object that clients see,
 // and the caller wipes it.
-func (c *call) entry(version int) (coordinator.Entry, error) {
+func (c *call) entry(version int) (gateway.Entry, error) {
 	e, err := c.Gateway.Secrets.Entry(c.Context(), c.Session, c.Path, uint64(max(version, 0)))
 	if err != nil || !e.Readable {
 		return e, err
@@ -54,7 +54,7 @@ func (c *call) entry(version int) (coordinator.Entry, error) {
 	const copies = 3 // the entry, the response's data, and the response
 	if err := c.ChargeMemory(copies * e.Value.Len()); err != nil {
 		e.Value.Wipe()
-		return coordinator.Entry{}, err
+		return gateway.Entry{}, err
 	}
 	return e, nil
 }
@@ -101,7 +101,7 @@ func (c *call) readSubkeys() error {
 
 // sendVersion answers with a version's metadata, and its content under a name. A version that is deleted, expired
 // or destroyed is a 404 that has the metadata all the same.
-func (c *call) sendVersion(e coordinator.Entry, name string, content []byte) error {
+func (c *call) sendVersion(e gateway.Entry, name string, content []byte) error {
 	rest := struct {
 		Metadata versionInfo `json:"metadata"`
 	}{infoOf(e)}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // Resolve implements [api.Resolver]. Every path in a mount of version 1 names a secret or a folder, even one that
@@ -65,7 +65,7 @@ func kv1Mount(c *api.Call, scope dsv.Namespace, hasRoute bool) (dsv.Mount, error
 			return dsv.Mount{}, err
 		}
 	}
-	if !c.Session.Can(coordinator.BesideMount(scope)) {
+	if !c.Session.Can(gateway.BesideMount(scope)) {
 		return dsv.Mount{}, nil
 	}
 	mount, err := c.Gateway.Mounts.MountOf(c.Context(), c.Session, scope)

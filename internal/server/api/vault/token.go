@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 const defaultPolicy = "default"
@@ -58,7 +58,7 @@ func withToken(name string, token dsv.Secret, rest object) []byte {
 func (c *call) lookupSelf() error { return c.sendLookup(c.Session.Bearer(), c.requestToken()) }
 
 // sendLookup describes a token, and wipes its text, which may be empty.
-func (c *call) sendLookup(bearer coordinator.Bearer, text dsv.Secret) error {
+func (c *call) sendLookup(bearer gateway.Bearer, text dsv.Secret) error {
 	defer text.Wipe()
 	token := bearer.Describe()
 	path := "auth/token/create"
@@ -123,7 +123,7 @@ func (c *call) createChild() error {
 	if err := cmp.Or(err, checkChild(body)); err != nil {
 		return err
 	}
-	child, err := c.Gateway.Logins.CreateChildFromSpec(c.Context(), c.Session, coordinator.ChildSpec{Lifetime: lifetime, Roles: roles, Label: label})
+	child, err := c.Gateway.Logins.CreateChildFromSpec(c.Context(), c.Session, gateway.ChildSpec{Lifetime: lifetime, Roles: roles, Label: label})
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // appRoleLifetime is the default lifetime of Vault's AppRole tokens, except that the TTL is shorter.
@@ -54,14 +54,14 @@ func (c *call) renewToken(body *params, ref dsv.TokenRef) error {
 	return c.sendToken(token, !isChild(bearer))
 }
 
-func fixedExpiryAdvice(bearer coordinator.Bearer) string {
+func fixedExpiryAdvice(bearer gateway.Bearer) string {
 	if bearer.Chain != nil && !isChild(bearer) {
 		return "log in again, or have an administrator give the binding --max-ttl or --period"
 	}
 	return "auth/token/create makes renewable children once the cluster has level 6"
 }
 
-func isChild(bearer coordinator.Bearer) bool {
+func isChild(bearer gateway.Bearer) bool {
 	return bearer.Chain != nil && len(bearer.Chain.Links) > 0
 }
 
@@ -102,7 +102,7 @@ func childLifetime(body *params) (lifetime auth.Lifetime, renewable bool, _ erro
 // lifetimeFields returns the fields of a lookup that describe a token's lifetime. A token with a fixed expiry does not
 // carry its creation time, so the current time is reported. Clients that add creation_ttl to creation_time then get the
 // right expiry.
-func lifetimeFields(bearer coordinator.Bearer, token dsv.Login) object {
+func lifetimeFields(bearer gateway.Bearer, token dsv.Login) object {
 	fields := object{
 		"renewable":        token.TTL > 0 && !isChild(bearer), // sendToken has the reason.
 		"ttl":              token.TTL,

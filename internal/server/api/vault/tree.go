@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // nameBytes is roughly what a listed name takes in memory, beside three copies of its text.
@@ -85,7 +85,7 @@ func (t *tree) folders(root string, deep bool) ([]string, error) {
 
 // keys returns the keys of a namespace, each with dir in front.
 func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) ([]string, error) {
-	if !t.Session.Can(coordinator.AnyOnNamespace(auth.List, ns)) {
+	if !t.Session.Can(gateway.AnyOnNamespace(auth.List, ns)) {
 		return nil, nil
 	}
 	var keys []string

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 const (
@@ -73,7 +73,7 @@ func (c *call) unrouted() error {
 		return errOtherMethod
 	}
 	scope := mountScope(vaultNamespace(c.R.Header), path)
-	hasRights := c.Session != nil && c.Session.Can(coordinator.BesideMount(scope))
+	hasRights := c.Session != nil && c.Session.Can(gateway.BesideMount(scope))
 	if hasRights {
 		mount, err := c.appliedMount()
 		if err != nil {

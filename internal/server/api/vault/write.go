@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
-	"github.com/dsvault/dsv/internal/server/coordinator"
+	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 var (
@@ -32,9 +32,9 @@ var (
 // can do that.
 func writeKind(c *api.Call) dsv.OpKind {
 	switch {
-	case !c.Session.Can(coordinator.OnSecret(auth.Create, c.Path)):
+	case !c.Session.Can(gateway.OnSecret(auth.Create, c.Path)):
 		return dsv.OpUpdate
-	case !c.Session.Can(coordinator.OnSecret(auth.Update, c.Path)):
+	case !c.Session.Can(gateway.OnSecret(auth.Update, c.Path)):
 		return dsv.OpCreate
 	}
 	return dsv.OpPut
@@ -43,7 +43,7 @@ func writeKind(c *api.Call) dsv.OpKind {
 // write applies an operation to the request's secret.
 func (c *call) write(op dsv.Op) (dsv.Written, error) {
 	op.Key = c.Path.Key
-	return c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, coordinator.Meta{RequestID: c.ID})
+	return c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op, gateway.Meta{RequestID: c.ID})
 }
 
 // readEntry reads the body of a write or a patch. cas is nil if it has none.
@@ -83,7 +83,7 @@ func (c *call) put(data jsonNode, cas *uint64) error {
 	err := c.writeVersion(dsv.Op{Kind: writeKind(c.Call), IfLastVersion: cas}, data)
 	if dsv.CodeOf(err) == dsv.CodeExists || isAbsent(err) {
 		// The write needed the verb that the caller lacks.
-		if denied := c.Session.Authorize(coordinator.OnSecret(auth.Create|auth.Update, c.Path)); denied != nil {
+		if denied := c.Session.Authorize(gateway.OnSecret(auth.Create|auth.Update, c.Path)); denied != nil {
 			return denied
 		}
 	}
@@ -102,7 +102,7 @@ func (c *call) writeVersion(op dsv.Op, entry jsonNode) error {
 	plain := dsv.SecretOf(plainOf(entry))
 	defer plain.Wipe()
 	op.Key = c.Path.Key
-	written, wasPlain, err := c.Gateway.Secrets.WriteEntry(c.Context(), c.Session, c.Path.NS, op, plain, coordinator.Meta{RequestID: c.ID})
+	written, wasPlain, err := c.Gateway.Secrets.WriteEntry(c.Context(), c.Session, c.Path.NS, op, plain, gateway.Meta{RequestID: c.ID})
 	switch {
 	case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
 		return errCASMismatch

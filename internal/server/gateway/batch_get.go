@@ -1,0 +1,204 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// maxConcurrentGets bounds the concurrent reads of one batch.
+const maxConcurrentGets = 16
+
+// maxBatchPaddedBytes bounds the total padded size of the values in one batch of gets. Everything that one batch can
+// write fits within it.
+const maxBatchPaddedBytes = 2 * dsv.MaxBatchBytes
+
+// batchGet reads many secrets as of one offset of the log. All must exist.
+func (sec *Secrets) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
+	results, err := sec.Read(ctx, s, ns, request.QueriesOf(ops), dsv.Strict)
+	if err != nil {
+		return dsv.BatchResult{}, err
+	}
+	return request.BatchOf(ns, ops, results)
+}
+
+// Read answers one or more queries about a namespace as of one offset of the log: a single snapshot determines which
+// versions to read. The caller wipes the values.
+func (sec *Secrets) Read(
+	ctx context.Context, s *Session, ns dsv.Namespace, queries []ReadQuery, consistency dsv.Consistency,
+) ([]ReadResult, error) {
+	if err := s.authorizeKeys(auth.Read, ns, lists.Map(queries, func(q ReadQuery) dsv.Key { return q.Key })); err != nil {
+		return nil, err
+	}
+	ctx, cancel := sec.withTimeout(ctx)
+	defer cancel()
+	p := sec.parts.PartitionOf(ns)
+	fresh, err := sec.waitFresh(ctx, p, consistency, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !fresh {
+		last := slices.MaxFunc(queries, func(a, b ReadQuery) int { return a.At.Compare(b.At) })
+		sec.advanceLogClock(ctx, dsv.ReadOptions{At: last.At}, p)
+	}
+	head := sec.parts.Head(p) // before the snapshot
+	out := make([]ReadResult, len(queries))
+	versions := make([]meta.Version, len(queries)) // A purge may give the public numbers to other versions meanwhile.
+	size := 0
+	lookup := func(tx store.Txn) (match, error) {
+		size = 0
+		for i, q := range queries {
+			path := dsv.Path{NS: ns, Key: q.Key}
+			o := dsv.ReadOptions{Version: q.Version, At: q.At}
+			m, err := sec.versionLookup(s, path, o)(tx)
+			if err == nil && q.Value {
+				err = attachmentGuard{sec.shards, s}.authorize(tx, m)
+			}
+			if err != nil {
+				return match{}, err
+			}
+			if m.err != nil && dsv.KindOf(m.err) == dsv.KindNotFound {
+				m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
+			}
+			out[i] = ReadResult{Found: foundOf(path, m.version, q.At), Err: m.err}
+			versions[i] = m.version
+			out[i].NotFinal = sec.notFinal(o, head)
+			if q.Value && m.err == nil {
+				size += m.version.PaddedSize
+			}
+		}
+		return match{}, nil
+	}
+	q := &query{path: dsv.Path{NS: ns}, session: s, verb: auth.Read, fresh: fresh, lookup: lookup}
+	snapshot, err := sec.read(ctx, q)
+	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh {
+		// The undecided write may be to a secret that nobody asks for.
+		if err = sec.confirmEach(ctx, s, ns, queries); err == nil {
+			q.fresh = true
+			snapshot, err = sec.read(ctx, q)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if size > maxBatchPaddedBytes {
+		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
+	}
+	if err := s.Reserve(memoryPerValueByte * size); err != nil {
+		return nil, err
+	}
+	var wanted []wantedValue
+	readings := make([]repair.ReadResult, len(queries)) // The first ones belong to wanted.
+	for i, q := range queries {
+		out[i].Position = snapshot.position
+		out[i].TTLSeconds = sec.limitTTL(versions[i])
+		if q.Value && out[i].Err == nil {
+			reading := &readings[len(wanted)]
+			reading.Version = &versions[i]
+			wanted = append(wanted, wantedValue{version: &versions[i], dst: &out[i].Value, reading: reading, index: i + 1})
+		}
+	}
+	if err := sec.readValues(ctx, s, p, wanted, snapshot.states); err != nil {
+		request.Wipe(out)
+		return nil, err
+	}
+	if sec.repair != nil {
+		sec.repair.Observe(ctx, readings[:len(wanted)]...)
+	}
+	return out, nil
+}
+
+// confirmEach returns once this node has applied every acknowledged write that could change the result of a query.
+func (sec *Secrets) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, queries []ReadQuery) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentGets)
+	for _, q := range queries {
+		group.Go(func() error {
+			_, err := sec.read(ctx, &query{
+				path:       dsv.Path{NS: ns, Key: q.Key},
+				version:    q.Version,
+				session:    s,
+				verb:       auth.Read,
+				lookup:     lookupNothing,
+				minTransit: minBatchTransit,
+			})
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// minBatchTransit is the least that each read of a batch counts against maxTransit, because a holder accepts only a
+// limited number of requests from one node.
+const minBatchTransit = maxTransit / 128
+
+// wantedValue is a value that a batch has to read.
+type wantedValue struct {
+	version *meta.Version
+	dst     *dsv.Secret
+	reading *repair.ReadResult // receives the states of the value's shards
+	index   int                // of its query, counted from 1
+}
+
+// batchError turns an error in reading this value into the error of the whole batch.
+func (w wantedValue) batchError(err error) error {
+	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
+		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
+	}
+	return dsv.AtIndex(request.WithOp(err, "batch", w.version.Path.String()), w.index)
+}
+
+// readValues fills in values of one namespace. It reads the small ones in batches, and each other one by itself.
+// answered has the ranks of the holders that have just answered.
+func (sec *Secrets) readValues(
+	ctx context.Context, s *Session, p dsv.Partition, wanted []wantedValue, answered map[int]state.ShardState,
+) error {
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentGets)
+	canBatch := len(wanted) > 1 && sec.parts.ConfigOf(p).Level >= meta.BatchFetchLevel
+	var small []wantedValue
+	for _, w := range wanted {
+		if canBatch && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {
+			small = append(small, w)
+		} else {
+			group.Go(func() error { return sec.readSingle(ctx, s, w) })
+		}
+	}
+	for part := range slices.Chunk(small, peer.MaxBatch) {
+		group.Go(func() error { return sec.readBatched(ctx, s, part, answered) })
+	}
+	return group.Wait()
+}
+
+func (sec *Secrets) readSingle(ctx context.Context, s *Session, w wantedValue) error {
+	r, err := sec.read(ctx, sec.queryOf(s, w))
+	*w.dst = r.value
+	w.reading.States = r.states
+	if err != nil {
+		return w.batchError(err)
+	}
+	return nil
+}
+
+func (sec *Secrets) queryOf(s *Session, w wantedValue) *query {
+	return &query{
+		path:       w.version.Path,
+		session:    s,
+		verb:       auth.Read,
+		lookup:     sec.storedVersionLookup(w.version.Path, w.version.Number),
+		needValue:  true,
+		fresh:      true,
+		minTransit: minBatchTransit,
+	}
+}

@@ -1,0 +1,155 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Entry is a version as Vault's KV v2 sees it. There, a deleted or expired version is described, but has no value even
+// if it is requested by number. A version that a limit has trimmed does not exist.
+type Entry struct {
+	dsv.Version
+	Value        dsv.Secret
+	Labels       dsv.Labels   // of the secret
+	DeletionTime dsv.Time     // when it was deleted, or else its expiry, which may lie ahead
+	Readable     bool         // it is not deleted, expired or destroyed
+	Limits       dsv.Limits   // the secret's own; Secrets.Limits has those of its namespace
+	Position     dsv.Position // of the read; Entries leaves it zero
+}
+
+// errUnreadable ends the read of an entry without its value.
+var errUnreadable = dsv.E(dsv.KindNotFound, dsv.CodeDeleted, "the version is deleted, expired or destroyed")
+
+// Entry reads one version strictly, with its value if it is readable. Version 0 is the last one, live or not.
+func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, version uint64) (out Entry, err error) {
+	defer func() { err = request.WithOp(err, "get", path.String()) }()
+	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
+		return out, err
+	}
+	ctx, cancel := sec.withTimeout(ctx)
+	defer cancel()
+	lookup := func(tx store.Txn) (match, error) {
+		v, ok, err := meta.LookupByPublicNumber(tx, sec.parts.PartitionOf(path.NS), path, version)
+		if !ok || v.Trimmed {
+			return match{err: absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)}, err
+		}
+		out = entryOf(v, time.Now().UnixMicro())
+		if !out.Readable {
+			return match{version: v, err: errUnreadable}, nil
+		}
+		return match{version: v}, nil
+	}
+	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true, reserve: s.ChargeMemory})
+	if err != nil && err != errUnreadable {
+		return Entry{}, err
+	}
+	if out.Readable && sec.repair != nil {
+		sec.repair.Observe(ctx, repair.ReadResult{Version: &r.version, States: r.states})
+	}
+	out.Value = r.value
+	out.Labels = r.labels
+	out.Position = r.position
+	return out, nil
+}
+
+// WriteEntry is Write for an entry, which op has as a JSON object. If the secret is plain and plain is not the zero
+// Secret, it writes that value instead, so that the secret stays plain. It also reports whether the secret was plain.
+func (sec *Secrets) WriteEntry(
+	ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, plain dsv.Secret, m Meta,
+) (_ dsv.Written, wasPlain bool, err error) {
+	if err := s.CheckWrite(ns, op, m); err != nil {
+		return dsv.Written{}, false, err
+	}
+	path := dsv.Path{NS: ns, Key: op.Key}
+	defer func() { err = request.WithOp(err, string(op.Kind), path.String()) }()
+	ctx, cancel := sec.withTimeout(ctx)
+	defer cancel()
+
+	// This node may be behind, and so be wrong about whether the secret is plain. If the format level allows it, the
+	// log checks that assumption. Otherwise this node has to catch up first.
+	p := sec.parts.PartitionOf(ns)
+	hasPlain := plain.Reveal() != nil
+	checked := hasPlain && sec.parts.ConfigOf(p).Level >= meta.IfPlainLevel
+	if hasPlain && !checked {
+		if _, err := sec.waitFresh(ctx, p, dsv.Index, nil); err != nil {
+			return dsv.Written{}, false, err
+		}
+	}
+	isPlain := func() (bool, error) {
+		return replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.IsPlain(tx, p, path) })
+	}
+	if wasPlain, err = isPlain(); err != nil {
+		return dsv.Written{}, false, err
+	}
+	for {
+		try := op
+		if wasPlain && hasPlain {
+			try.Value, try.JSON = plain, false
+		}
+		req := sec.newRequest(s, ns, []dsv.Op{try}, m)
+		if checked {
+			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
+			req.Ops[0].Options.IfPlain = new(wasPlain)
+		}
+		written, _, refusal := sec.runAudited(ctx, s, req, request.CompareNothing)
+		if refusal == nil {
+			return written[0], wasPlain, nil
+		}
+		if !checked || dsv.CodeOf(refusal) != dsv.CodeVersionMismatch {
+			return dsv.Written{}, false, refusal
+		}
+		nowPlain, err := isPlain()
+		conditional := op.IfVersion != nil || op.IfLastVersion != nil || op.IfUnchangedSince != ""
+		if err != nil || nowPlain == wasPlain && conditional {
+			return dsv.Written{}, false, cmp.Or(err, refusal)
+		}
+		wasPlain = nowPlain
+	}
+}
+
+// Entries reads the metadata of a secret and its entries, strictly and without values.
+func (sec *Secrets) Entries(ctx context.Context, s *Session, path dsv.Path) (dsv.Metadata, []Entry, error) {
+	var versions []meta.Version
+	charge := chargeVersions(s)
+	metadata, err := sec.readMetadata(ctx, s, path, dsv.ReadOptions{}, func(tx store.Txn, row *metapb.SecretRow) (err error) {
+		versions, err = meta.HistoryAfter(tx, sec.parts.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
+		return err
+	})
+	if err != nil {
+		return metadata, nil, err
+	}
+	now := time.Now().UnixMicro()
+	return metadata, lists.Map(versions, func(v meta.Version) Entry {
+		e := entryOf(v, now)
+		e.Labels = metadata.Labels
+		return e
+	}), nil
+}
+
+func entryOf(v meta.Version, now int64) Entry {
+	deleted := v.Deleted.GetAtUs()
+	if deleted == 0 && v.Last && !v.Destroyed {
+		deleted = v.Intervals[len(v.Intervals)-1].To // Deleting the secret sets no flag on its last version.
+	}
+	e := Entry{
+		Version:      describeVersion(v.At(now)),
+		Limits:       limitsOf(v.Limits),
+		DeletionTime: dsv.TimeOf(v.Expires),
+		Readable:     deleted == 0 && !v.Destroyed && !meta.Expired(v.Expires, now),
+	}
+	if deleted != 0 && !meta.Expired(v.Expires, deleted) {
+		e.DeletionTime = dsv.TimeOf(deleted)
+	}
+	return e
+}

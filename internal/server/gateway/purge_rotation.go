@@ -1,0 +1,142 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// rotatedSecret is a secret and the rotation record that is attached to it.
+type rotatedSecret struct{ secret, record dsv.Path }
+
+// runWithRotationRecords runs the transaction for ops and audits it, like runAudited. If it purges secrets, it then
+// purges their rotation records too.
+func (sec *Secrets) runWithRotationRecords(
+	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
+) ([]dsv.Written, dsv.Position, error) {
+	rotated, err := sec.rotationRecordsToPurge(s, req.NS, ops)
+	if err != nil {
+		return nil, dsv.Position{}, err
+	}
+	written, position, err := sec.transact(ctx, s, req, compare)
+	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.repeatsRotationRecordPurge(s, req.NS, ops) {
+		p := sec.parts.PartitionOf(req.NS)
+		position = dsv.Position{Partition: p, Offset: sec.parts.Applied(p)}
+		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
+			return dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Unchanged: true, Position: position}
+		})
+		err = nil
+	}
+	s.auditWrites(req, written, err)
+	if err == nil {
+		err = sec.purgeRotationRecords(ctx, s, rotated, Meta{RequestID: req.RequestID})
+	}
+	return written, position, err
+}
+
+// rotationRecordOf returns the rotation record that a secret's labels name. found is false unless that record is
+// attached to the secret.
+func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
+	err = sec.db.View(func(tx store.Txn) error {
+		labels, err := meta.LookupLabels(tx, sec.parts.PartitionOf(secret.NS), secret)
+		if record, found = attachment.RotationRecordOf(secret, labels); !found {
+			return err
+		}
+		attachedTo, isAttached, err := sec.shards.AttachedTo(tx, record)
+		found = isAttached && attachedTo == secret
+		return err
+	})
+	return record, found, err
+}
+
+// isPlainPurge reports whether op is a purge that is not part of a move or a synchronization. Those treat the rotation
+// record like any other secret.
+func isPlainPurge(op dsv.Op) bool {
+	return op.Kind == dsv.OpPurge && op.MovedTo == "" && op.SyncMark == ""
+}
+
+// rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
+// could not be purged too.
+func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
+	for _, op := range ops {
+		if !isPlainPurge(op) {
+			continue
+		}
+		secret := dsv.Path{NS: ns, Key: op.Key}
+		record, found, err := sec.rotationRecordOf(secret)
+		if err != nil {
+			return nil, err
+		}
+		if !found {
+			continue
+		}
+		err = s.Authorize(OnSecret(auth.Destroy, record))
+		if err == nil {
+			err = sec.shards.CheckUnlocked(record.NS)
+		}
+		if obstacle := dsv.AsError(err); obstacle != nil {
+			detail := fmt.Sprintf("%s has the passwords of %s and must be purged with it, but %s", record, secret, obstacle.Detail)
+			return nil, &dsv.Error{Kind: obstacle.Kind, Code: obstacle.Code, Detail: detail, Err: auth.ErrExplained}
+		}
+		rotated = append(rotated, rotatedSecret{secret, record})
+	}
+	return rotated, nil
+}
+
+// purgeRotationRecords purges the rotation records of secrets that have just been purged, even if the caller has
+// disconnected. The records come second, because a condition may keep the secret from being purged. Clients do not
+// retry the error that it returns, since a retry would find no secret.
+func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
+	var remaining []dsv.Path
+	var cause error
+	for _, r := range rotated {
+		_, isBack, err := sec.rotationRecordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
+		if err == nil && !isBack {
+			purge := dsv.Op{Kind: dsv.OpPurge, Key: r.record.Key}
+			_, err = sec.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)
+		}
+		if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+			remaining = append(remaining, r.record)
+			cause = err
+		}
+	}
+	if cause == nil {
+		return nil
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(
+		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", remaining, dsv.AsError(cause).Detail))
+}
+
+// repeatsRotationRecordPurge reports whether every operation purges a rotation record at its default path, where both
+// the record and its secret are already purged. Such a request succeeds, because scripts written for release 0.4 purge
+// rotation records in a separate step after their secrets.
+func (sec *Secrets) repeatsRotationRecordPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) bool {
+	var paths []dsv.Path
+	for _, op := range ops {
+		record := dsv.Path{NS: ns, Key: op.Key}
+		secret, isRecord := attachment.SecretOf(record, attachment.Under(attachment.DefaultRoot).Labels)
+		if !isPlainPurge(op) || !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
+			return false
+		}
+		paths = append(paths, record, secret)
+	}
+	arePurged, err := replica.Read(sec.db, func(tx store.Txn) (bool, error) {
+		for _, path := range paths {
+			absence, err := meta.NewTracker(sec.parts.Count()).Absence(tx, path)
+			if err != nil || absence.Gone != dsv.GonePurged {
+				return false, err
+			}
+		}
+		return true, nil
+	})
+	return err == nil && arePurged
+}
