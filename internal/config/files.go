@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // checkOnDisk checks the files that c names. A key that has a fault already gets no second one.
@@ -78,7 +78,7 @@ func checkSecret(f *Faults, path, file string, read func(string) (dsv.Secret, er
 }
 
 // ReadCustodians reads and checks a file with the public keys of the key custodians.
-func ReadCustodians(path string) (people.Group, error) {
-	group, err := people.ReadGroup(path)
+func ReadCustodians(path string) (custodian.Group, error) {
+	group, err := custodian.ReadGroup(path)
 	return group, cmp.Or(err, group.Validate())
 }

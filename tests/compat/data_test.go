@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -385,7 +385,7 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 		}
 	}
 
-	key, err := people.ReadKey(lay.CustodianKey(custodians[0]))
+	key, err := custodian.ReadKey(lay.CustodianKey(custodians[0]))
 	must(t, err)
 	c, s := startCluster(t, cluster.Options{
 		Bin:       bin,

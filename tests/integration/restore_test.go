@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -118,7 +118,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	must(load.Wait())
 	must(old.PowerOff())
 
-	key, err := people.ReadKey(old.Layout().CustodianKey("person-1"))
+	key, err := custodian.ReadKey(old.Layout().CustodianKey("person-1"))
 	must(err)
 	o := cluster.Options{Dir: filepath.Join(house.dir, "restored"), Restore: files}
 	o.Init = []string{"--fingerprint", key.Cluster.ID}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/membership"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -43,7 +43,7 @@ func (w *world) backup(i int) (h recovery.Header, err error) {
 }
 
 func (w *world) askAsAdmin(i int) *recovery.Client {
-	c, err := people.ReadCluster(w.lay.CustodianCluster())
+	c, err := custodian.ReadCluster(w.lay.CustodianCluster())
 	w.must(err)
 	text, err := os.ReadFile(w.lay.AdminToken())
 	w.must(err)

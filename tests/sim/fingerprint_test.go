@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -24,7 +24,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		tool, key := w.openTool(&said)
 		w.must(rekey.Replace(context.Background(), tool, key, ""))
 		w.must(tool.Close())
-		before, err := people.ReadCluster(w.lay.CustodianCluster())
+		before, err := custodian.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		time.Sleep(30 * time.Second)
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
@@ -33,7 +33,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config")))
 		said.Reset()
 		w.must(w.rebuildLog(&said, rebuild.Options{}))
-		after, err := people.ReadCluster(w.lay.CustodianCluster())
+		after, err := custodian.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		if after.Fingerprint != before.Fingerprint || after.Fingerprint == "" {
 			w.t.Errorf("people/cluster.yaml had %q, and has %q after a rebuild that said:\n%s", before.Fingerprint, after.Fingerprint, &said)

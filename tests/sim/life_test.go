@@ -19,11 +19,11 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -352,10 +352,10 @@ func (l *life) backUpAndRestore() {
 
 func (l *life) backUp(id dsv.NodeID) (file string) {
 	l.note("back up %s", id)
-	c, err := people.ReadCluster(l.lay.CustodianCluster())
+	c, err := custodian.ReadCluster(l.lay.CustodianCluster())
 	l.must(err)
 	var b bytes.Buffer
-	n := l.askAsAdmin(slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == id }))
+	n := l.askAsAdmin(slices.IndexFunc(c.Nodes, func(n custodian.Node) bool { return n.ID == id }))
 	l.must(n.Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
 	file = filepath.Join(l.dir, fmt.Sprint(len(l.steps), ".dsvbackup"))
 	l.must(os.WriteFile(file, b.Bytes(), 0o600))

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 func (s *trimStory) backupSet() extract.Set {
@@ -16,7 +16,7 @@ func (s *trimStory) backupSet() extract.Set {
 	s.must(err)
 	set := extract.Set{Backups: s.files, Fingerprint: top.Cluster.ID, Warn: s.t.Logf, Progress: func(extract.Progress) {}}
 	for _, name := range []string{"person-1", "person-2"} {
-		key, err := people.ReadKey(s.lay.CustodianKey(name))
+		key, err := custodian.ReadKey(s.lay.CustodianKey(name))
 		s.must(err)
 		set.Keys = append(set.Keys, key)
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -65,9 +65,9 @@ func (w *world) restore(files []string, move func(*slot)) {
 	}
 	time.Sleep(10 * time.Second)
 	for i := 1; i <= 2; i++ {
-		k, err := people.ReadKey(old.CustodianKey(fmt.Sprint("person-", i)))
+		k, err := custodian.ReadKey(old.CustodianKey(fmt.Sprint("person-", i)))
 		w.must(err)
-		k.Cluster, err = people.ReadCluster(w.lay.CustodianCluster())
+		k.Cluster, err = custodian.ReadCluster(w.lay.CustodianCluster())
 		w.must(err)
 		k.Dial = w.net.DialFrom("person")
 		k.QueryNodes(context.Background(), true)

@@ -4,11 +4,11 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 )
 
 // MemberNotes says how the members differ from the nodes in a key's file, and what the custodian needs.
-func MemberNotes(s people.Survey) []string {
+func MemberNotes(s custodian.Survey) []string {
 	const advice = "Ask the operators for the present people/cluster.yaml, and give it with --cluster."
 	var notes []string
 	for _, id := range s.Removed {
@@ -23,7 +23,7 @@ func MemberNotes(s people.Survey) []string {
 	for _, id := range s.Unconfirmed {
 		notes = append(notes, fmt.Sprintf("the members may have changed: too few nodes confirm %s, so it is not asked. %s", id, advice))
 	}
-	reached := lists.Count(s.Nodes, func(l people.NodeStatus) bool { return l.Reached })
+	reached := lists.Count(s.Nodes, func(l custodian.NodeStatus) bool { return l.Reached })
 	if len(notes) == 0 && 2*reached <= len(s.Nodes) {
 		notes = append(notes, "too few nodes answer. If they are not just off, the members may have changed. "+advice)
 	}
@@ -31,7 +31,7 @@ func MemberNotes(s people.Survey) []string {
 }
 
 // State describes for a custodian whether a node is sealed, and what it waits for.
-func State(l people.NodeStatus) string {
+func State(l custodian.NodeStatus) string {
 	switch {
 	case !l.Reached:
 		return "?"

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/waiting"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 )
 
 // KeySource says where a custodian's key comes from. One of File, Command and Credential is set.
@@ -38,13 +38,13 @@ const keyCommandTimeout = time.Minute
 var errKeyCommand = errors.New("--key-command failed")
 
 // Fetch fetches the key, with the cluster that it is for.
-func (from KeySource) Fetch(ctx context.Context) (*people.Key, error) {
+func (from KeySource) Fetch(ctx context.Context) (*custodian.Key, error) {
 	k, err := from.Read(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if from.Cluster != "" {
-		k.Cluster, err = people.ReadCluster(from.Cluster)
+		k.Cluster, err = custodian.ReadCluster(from.Cluster)
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +57,7 @@ func (from KeySource) Fetch(ctx context.Context) (*people.Key, error) {
 }
 
 // Read fetches the key alone, which need not name a cluster. It ignores Cluster.
-func (from KeySource) Read(ctx context.Context) (*people.Key, error) {
+func (from KeySource) Read(ctx context.Context) (*custodian.Key, error) {
 	given := lists.Count([]string{from.File, from.Command, from.Credential}, func(s string) bool { return s != "" })
 	switch {
 	case given != 1:
@@ -67,7 +67,7 @@ func (from KeySource) Read(ctx context.Context) (*people.Key, error) {
 	case from.Credential != "":
 		return from.keyFromCredential(from.Credential)
 	}
-	k, err := people.ReadKey(from.File)
+	k, err := custodian.ReadKey(from.File)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func (from KeySource) Read(ctx context.Context) (*people.Key, error) {
 	return k, nil
 }
 
-func (from KeySource) keyFromCredential(name string) (*people.Key, error) {
+func (from KeySource) keyFromCredential(name string) (*custodian.Key, error) {
 	dir := from.CredentialDir
 	switch {
 	case name != filepath.Base(name):
@@ -86,15 +86,15 @@ func (from KeySource) keyFromCredential(name string) (*people.Key, error) {
 		return nil, dsv.Invalid("", "systemd has passed no credentials: give the unit LoadCredentialEncrypted="+name+
 			":FILE. See docs/operate/custodians.md#unseal-automatically")
 	}
-	return people.ReadKey(filepath.Join(dir, name))
+	return custodian.ReadKey(filepath.Join(dir, name))
 }
 
 // keyFromCommand takes the key from what a shell command prints. Its errors never quote that output.
-func (from KeySource) keyFromCommand(ctx context.Context, command string) (*people.Key, error) {
+func (from KeySource) keyFromCommand(ctx context.Context, command string) (*custodian.Key, error) {
 	defer waiting.Pause(ctx)()
 	ctx, cancel := context.WithTimeout(ctx, keyCommandTimeout)
 	defer cancel()
-	out := keyBuffer{text: make([]byte, 0, people.MaxFileSize)}
+	out := keyBuffer{text: make([]byte, 0, custodian.MaxFileSize)}
 	defer func() { clear(out.text) }()
 
 	cmd := run.SystemShell(ctx, command)
@@ -113,7 +113,7 @@ func (from KeySource) keyFromCommand(ctx context.Context, command string) (*peop
 	case len(out.text) == 0: // A pipeline hides the failure of its first command.
 		return nil, fmt.Errorf("%w: it printed nothing", errKeyCommand)
 	}
-	return people.ParseKey("the output of --key-command", out.text)
+	return custodian.ParseKey("the output of --key-command", out.text)
 }
 
 // keyBuffer never grows, so it leaves no copy of a key behind.

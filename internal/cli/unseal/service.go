@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 )
 
 // maxBackoff is the longest delay between two attempts with the key. A KMS may charge for each.
@@ -22,9 +22,9 @@ type Service struct {
 	Note     func(format string, args ...any) // gets each change of a node's state
 	Interval time.Duration                    // between two polls of the nodes
 
-	watcher  *people.Key  // nil until a fetch has succeeded
-	waiting  []dsv.NodeID // the nodes that lacked this custodian's share at the last poll
-	reported []string     // the lines that describe the last poll
+	watcher  *custodian.Key // nil until a fetch has succeeded
+	waiting  []dsv.NodeID   // the nodes that lacked this custodian's share at the last poll
+	reported []string       // the lines that describe the last poll
 }
 
 // Run serves until ctx is done. It fails only at its start, for a problem with the key that retrying cannot solve.
@@ -91,7 +91,7 @@ func (s *Service) poll(ctx context.Context) (settled bool, err error) {
 }
 
 // reportChanges prints what has changed since the last call.
-func (s *Service) reportChanges(found people.Survey) {
+func (s *Service) reportChanges(found custodian.Survey) {
 	lines := MemberNotes(found)
 	for _, l := range found.Nodes {
 		state := State(l)
@@ -109,7 +109,7 @@ func (s *Service) reportChanges(found people.Survey) {
 }
 
 // waitingNodes returns the sealed nodes that know this custodian and lack the share.
-func waitingNodes(found people.Survey) []dsv.NodeID {
+func waitingNodes(found custodian.Survey) []dsv.NodeID {
 	var ids []dsv.NodeID
 	for _, l := range found.Nodes {
 		if l.Sealed && l.Threshold > 0 && !l.Submitted {

@@ -21,8 +21,8 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backupset"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -44,8 +44,8 @@ type Options struct {
 }
 
 // Make copies the store of a node into a new file, and returns its name. author signs for it with key.
-func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options) (string, error) {
-	i := slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == node })
+func Make(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options) (string, error) {
+	i := slices.IndexFunc(c.Nodes, func(n custodian.Node) bool { return n.ID == node })
 	if i < 0 {
 		return "", dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
 	}
@@ -57,7 +57,7 @@ func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string
 	return o.store(ctx, c, node, n.Backup)
 }
 
-func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
+func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
 	dir := strings.TrimRight(o.Out, "/") + "/"
 	p, err := storageOf(o.Out)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/recovery"
 )
@@ -91,7 +91,7 @@ func (s *site) stream(node dsv.NodeID, chunks string, size int) (out []byte) {
 }
 
 func (s *site) take(node dsv.NodeID, stream []byte, meanwhile func()) (string, error) {
-	return s.store(s.Context(), &people.Cluster{Name: "prod", Fingerprint: s.top.Cluster.ID}, node, func(_ context.Context, use func(*recovery.Reader) error) error {
+	return s.store(s.Context(), &custodian.Cluster{Name: "prod", Fingerprint: s.top.Cluster.ID}, node, func(_ context.Context, use func(*recovery.Reader) error) error {
 		r, err := recovery.NewReader(bytes.NewReader(stream))
 		s.must(err)
 		meanwhile()

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -20,7 +21,6 @@ import (
 	"github.com/dsvault/dsv/internal/operator/logio"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -36,7 +36,7 @@ func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 			compromised, err := setup.OperatorKey(l.OperatorKey(2))
 			setuptest.Must(t, err)
 			setuptest.Must(t, setuptest.ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
-			before, err := people.ReadCluster(l.CustodianCluster())
+			before, err := custodian.ReadCluster(l.CustodianCluster())
 			setuptest.Must(t, err)
 			log, err := configlog.Open(ctx, setuptest.View(t, l, io.Discard), "test", nil)
 			setuptest.Must(t, err)
@@ -80,13 +80,13 @@ func TestAReplacedKeyChoosesNoFingerprint(t *testing.T) {
 	}
 }
 
-func checkFingerprint(t *testing.T, l setup.Layout, before *people.Cluster, ours, forged []*metapb.Config) {
+func checkFingerprint(t *testing.T, l setup.Layout, before *custodian.Cluster, ours, forged []*metapb.Config) {
 	out := new(strings.Builder)
 	err := setuptest.ReplaceMember(t.Context(), l.Dir, "n2", l.OperatorKey(1), out)
 	t.Logf("nodes new-key n2: %v\n%s", err, out)
 	do2 := setup.Run(t.Context(), setup.Options{Dir: l.Dir}, io.Discard)
 	t.Logf("init: %v", do2)
-	after, err := people.ReadCluster(l.CustodianCluster())
+	after, err := custodian.ReadCluster(l.CustodianCluster())
 	setuptest.Must(t, err)
 	proves := func(all []*metapb.Config) bool {
 		list := meta.WriteChain(all)

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // node is a node on this machine.
@@ -51,8 +51,8 @@ func (n *node) checkFiles(context.Context) []Result {
 // others returns the other members. The configuration file lacks the changes of `dsvctl member`.
 func (n *node) others() []config.Member {
 	members := n.cfg.Members
-	if roster, err := people.ReadRoster(n.dataFile(config.RosterFile)); err == nil {
-		members = lists.Map(roster.Members, func(m people.Member) config.Member {
+	if roster, err := custodian.ReadRoster(n.dataFile(config.RosterFile)); err == nil {
+		members = lists.Map(roster.Members, func(m custodian.Member) config.Member {
 			if i := config.IndexOf(n.cfg.Members, m.ID); i >= 0 {
 				return n.cfg.Members[i]
 			}

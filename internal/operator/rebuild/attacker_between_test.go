@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -16,7 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -62,7 +62,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	if ours == nil {
 		t.Fatal("schedule not reached")
 	}
-	after, err := people.ReadCluster(l.CustodianCluster())
+	after, err := custodian.ReadCluster(l.CustodianCluster())
 	setuptest.Must(t, err)
 	proves := func(all ...*metapb.Config) bool {
 		list := meta.WriteChain(all)
@@ -73,7 +73,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 	}
 	out := new(strings.Builder)
 	t.Log("run again, as told:", rekey.Replace(ctx, setuptest.View(t, l, out), key, ""), out)
-	after, _ = people.ReadCluster(l.CustodianCluster())
+	after, _ = custodian.ReadCluster(l.CustodianCluster())
 	t.Log("true backups fit:", proves(ours...))
 	nodes := nodeAtFirstConfig(r)
 	nodes[0].Configs = meta.WriteChain(ours)

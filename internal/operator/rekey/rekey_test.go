@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // One key of the operator is lost: the other one replaces it, and can be replaced by the new
@@ -44,7 +44,7 @@ func TestReplaceOperator(t *testing.T) {
 	setuptest.Init(t, setup.Options{Dir: l.Dir}) // it keeps the fingerprint
 	top, _ := setup.LoadTopology(l.Topology())
 	all, now, _ := (&setup.Directory{Dir: l.Dir, Topology: top}).KnownConfigs()
-	if c, err := people.ReadCluster(l.CustodianCluster()); err != nil || c.Fingerprint != meta.Fingerprints(all)[1] || c.Fingerprint == c.ID {
+	if c, err := custodian.ReadCluster(l.CustodianCluster()); err != nil || c.Fingerprint != meta.Fingerprints(all)[1] || c.Fingerprint == c.ID {
 		t.Errorf("the people are given %+v, and the CONFIG is %s: %v", c, now.ID(), err)
 	}
 	fresh, err := identity.ReadKeyFile(l.OperatorKey(2))

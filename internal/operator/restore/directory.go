@@ -10,13 +10,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -211,17 +211,17 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 // SealedNodes returns the nodes that wait for their root keys, with or without a backup.
 func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
 	statuses, err := d.sealStatus(ctx, d.Layout().CustodianCluster())
-	return lists.FilterMap(statuses, func(l people.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
+	return lists.FilterMap(statuses, func(l custodian.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
 }
 
 // sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials.
-func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]people.NodeStatus, error) {
-	unauthenticated, err := people.NewKey("operator")
+func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]custodian.NodeStatus, error) {
+	unauthenticated, err := custodian.NewKey("operator")
 	if err != nil {
 		return nil, err
 	}
 	unauthenticated.Dial = d.Dial
-	if unauthenticated.Cluster, err = people.ReadCluster(clusterFile); err != nil {
+	if unauthenticated.Cluster, err = custodian.ReadCluster(clusterFile); err != nil {
 		return nil, err
 	}
 	return unauthenticated.QueryNodes(ctx, false), nil
@@ -242,7 +242,7 @@ func (d *ClusterDirectory) writeRestoredNodes() error {
 		return err
 	}
 	c.Partial = true
-	c.Nodes = slices.DeleteFunc(c.Nodes, func(n people.Node) bool {
+	c.Nodes = slices.DeleteFunc(c.Nodes, func(n custodian.Node) bool {
 		_, hasBackup := d.request.byNode[n.ID]
 		return !hasBackup
 	})

@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/failure"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // DefaultCustodians is two of three custodians, who unseal a new cluster after everything was off.
@@ -53,13 +53,13 @@ func (d *Directory) SetCustodians(asked string) error {
 	for _, p := range old.Custodians {
 		switch {
 		case slices.ContainsFunc(g.Custodians, p.SameKey):
-		case slices.ContainsFunc(g.Custodians, func(q people.Custodian) bool { return q.Name == p.Name }):
+		case slices.ContainsFunc(g.Custodians, func(q custodian.Custodian) bool { return q.Name == p.Name }):
 			d.Printf("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
 		default:
 			d.Printf("\n%s is no longer one of them.", p.Name)
 		}
 	}
-	hasLeft := func(p people.Custodian) bool { return !slices.ContainsFunc(g.Custodians, p.SameKey) }
+	hasLeft := func(p custodian.Custodian) bool { return !slices.ContainsFunc(g.Custodians, p.SameKey) }
 	if old.Threshold > 0 && lists.Count(old.Custodians, hasLeft) >= old.Threshold {
 		d.Printf("\nWARNING: the keys that count no more are enough to unseal. With shares that they have kept, they open " +
 			"later disks and backups too, until you run dsvctl keys rotate for each node: see docs/operate/keys.md.")
@@ -73,8 +73,8 @@ func (d *Directory) SetCustodians(asked string) error {
 }
 
 // readCustodians returns the custodians of a cluster, or the zero Group if it has none yet.
-func readCustodians(l Layout) (people.Group, error) {
-	g, err := people.ReadGroup(l.Custodians())
+func readCustodians(l Layout) (custodian.Group, error) {
+	g, err := custodian.ReadGroup(l.Custodians())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return g, failure.Conflict(l.Custodians(), err.Error())
 	}
@@ -82,7 +82,7 @@ func readCustodians(l Layout) (people.Group, error) {
 }
 
 // chooseCustodians finds or makes the key of each custodian in asked. Nothing is written.
-func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
+func (d *Directory) chooseCustodians(asked string, old custodian.Group) (g custodian.Group, fresh []*custodian.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
 	needed, err := parse.Int(need, math.MinInt, math.MaxInt)
 	g.Threshold = int(needed)
@@ -92,7 +92,7 @@ func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.G
 	names := strings.Split(who, ",")
 	if m, err := strconv.Atoi(who); err == nil {
 		names = nil
-		for i := range min(max(m, 0), people.MaxCustodians+1) {
+		for i := range min(max(m, 0), custodian.MaxCustodians+1) {
 			names = append(names, fmt.Sprintf("person-%d", i+1))
 		}
 	}
@@ -111,48 +111,48 @@ func (d *Directory) chooseCustodians(asked string, old people.Group) (g people.G
 
 // custodianNamed finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
-func (d *Directory) custodianNamed(name string, old people.Group) (people.Custodian, *people.Key, error) {
+func (d *Directory) custodianNamed(name string, old custodian.Group) (custodian.Custodian, *custodian.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
-		one, err := people.ReadGroup(name)
+		one, err := custodian.ReadGroup(name)
 		if err == nil && len(one.Custodians) > 1 {
 			err = fmt.Errorf("%s: it has %d public keys: give one file for each key custodian", name, len(one.Custodians))
 		}
 		if err != nil {
-			return people.Custodian{}, nil, dsv.Invalid("--people", err.Error())
+			return custodian.Custodian{}, nil, dsv.Invalid("--people", err.Error())
 		}
 		return one.Custodians[0], nil, nil
 	}
-	if i := slices.IndexFunc(old.Custodians, func(p people.Custodian) bool { return p.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(old.Custodians, func(p custodian.Custodian) bool { return p.Name == name }); i >= 0 {
 		return old.Custodians[i], nil, nil
 	}
 	path := d.Layout().CustodianKey(name)
-	if key, err := people.ReadKey(path); err == nil && old.Threshold == 0 {
+	if key, err := custodian.ReadKey(path); err == nil && old.Threshold == 0 {
 		return key.Custodian(), nil, nil
 	}
 	if Exists(path) && old.Threshold > 0 { // of somebody who was dismissed, perhaps, and has a copy
-		return people.Custodian{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
+		return custodian.Custodian{}, nil, failure.Conflict(path, "is there, but is not the key of a key custodian: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
-	key, err := people.NewKey(name)
+	key, err := custodian.NewKey(name)
 	if err != nil {
-		return people.Custodian{}, nil, err
+		return custodian.Custodian{}, nil, err
 	}
 	return key.Custodian(), key, nil
 }
 
 // WriteCustodianCluster writes what the custodians must know of the cluster. It changes with the
 // CA and the nodes.
-func (d *Directory) WriteCustodianCluster() (*people.Cluster, error) {
+func (d *Directory) WriteCustodianCluster() (*custodian.Cluster, error) {
 	caCert, err := textfile.Read(d.Layout().CACert())
 	if err != nil {
 		return nil, failure.File(d.Layout().CACert(), err)
 	}
-	c := &people.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, CA: string(caCert)}
-	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
+	c := &custodian.Cluster{Name: d.Topology.Cluster.Name, ID: d.Topology.Cluster.ID, Fingerprint: d.Topology.Fingerprint, CA: string(caCert)}
+	c.Nodes = lists.Map(d.Topology.Nodes, func(n Node) custodian.Node { return custodian.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
 	return c, d.WriteYAML(d.Layout().CustodianCluster(), "", map[string]any{"cluster": c})
 }
 
 // writeCustodians writes the private keys before the public ones, which bring them into use.
-func (d *Directory) writeCustodians(g people.Group, fresh []*people.Key) error {
+func (d *Directory) writeCustodians(g custodian.Group, fresh []*custodian.Key) error {
 	c, err := d.WriteCustodianCluster()
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (d *Directory) PrintCustodians() error {
 	var here []string
 	for _, p := range g.Custodians {
 		path := d.Layout().CustodianKey(p.Name)
-		if key, err := people.ReadKey(path); err == nil && p.SameKey(key.Custodian()) {
+		if key, err := custodian.ReadKey(path); err == nil && p.SameKey(key.Custodian()) {
 			here = append(here, path)
 		} else if Exists(path) {
 			d.Printf("\n%s is not the key that counts for %s: do not hand it out.", path, p.Name)

@@ -11,23 +11,23 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // TestCustodians: each custodian gets a file that is enough to unseal every node, or keeps a
 // key that nobody else ever had. Running init again changes no key.
 func TestCustodians(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := people.GenerateKeyFiles("carol"); err != nil {
+	if err := custodian.GenerateKeyFiles("carol"); err != nil {
 		t.Fatal(err)
 	}
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}
 	o := setup.Options{Dir: l.Dir, Topology: setuptest.Topology("127.0.0.1:9094"), Custodians: "2/alice,bob,carol.pub", Offline: true}
 	out := setuptest.Init(t, o)
 	for _, name := range []string{"alice", "bob"} {
-		k, err := people.ReadKey(l.CustodianKey(name))
+		k, err := custodian.ReadKey(l.CustodianKey(name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,10 +41,10 @@ func TestCustodians(t *testing.T) {
 	if setup.Exists(l.CustodianKey("carol")) {
 		t.Error("carol has a second key")
 	}
-	if c, err := people.ReadCluster(l.CustodianCluster()); err != nil || len(c.Nodes) != 5 {
+	if c, err := custodian.ReadCluster(l.CustodianCluster()); err != nil || len(c.Nodes) != 5 {
 		t.Errorf("what carol needs: %+v, %v", c, err)
 	}
-	before, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
+	before, err := custodian.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
 	if err != nil || before.Threshold != 2 || len(before.Custodians) != 3 {
 		t.Fatalf("a node has %+v, %v", before, err)
 	}
@@ -68,7 +68,7 @@ func TestCustodians(t *testing.T) {
 		}
 		out += said.String()
 	}
-	after, err := people.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
+	after, err := custodian.ReadGroup(filepath.Join(l.Node("n5"), setup.CustodiansFile))
 	if err != nil || len(after.Custodians) != 3 || !reflect.DeepEqual(after.Custodians[0], before.Custodians[0]) || after.Custodians[1].Name != "dana" {
 		t.Errorf("a node has %+v, %v", after, err)
 	}
@@ -79,7 +79,7 @@ func TestCustodians(t *testing.T) {
 		t.Errorf("the key of bob, who was dismissed, counts again: %v", err)
 	}
 	var said strings.Builder
-	err = errors.Join(people.GenerateKeyFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
+	err = errors.Join(custodian.GenerateKeyFiles("alice"), setCustodians(l.Dir, "2/alice.pub,dana,erin", &said))
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.CustodianKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
@@ -85,7 +85,7 @@ func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
 	if cfg.IdentityMismatch(c.apiID.ID()) == "" {
 		forOperators = c.apiID.HTTPServerTLS()
 	}
-	forOperators.NextProtos = []string{people.Protocol, recovery.Protocol}
+	forOperators.NextProtos = []string{custodian.Protocol, recovery.Protocol}
 	isForOperators := func(protocol string) bool { return slices.Contains(forOperators.NextProtos, protocol) }
 	forEndToEnd := direct.ServerTLS(ed25519.NewKeyFromSeed(c.memberKey.Reveal()))
 	forClients.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {

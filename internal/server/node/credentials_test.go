@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/configtest"
 )
@@ -54,8 +54,8 @@ func TestVersionsOfTLSOnTheAPIPort(t *testing.T) {
 		{usual, "http/1.1", tls.VersionTLS13, tls.VersionTLS13},
 		{usual, "http/1.1", tls.VersionTLS12, tls.VersionTLS12},
 		{usual, "http/1.1", tls.VersionTLS11, 0},
-		{usual, people.Protocol, tls.VersionTLS13, tls.VersionTLS13},
-		{usual, people.Protocol, tls.VersionTLS12, 0},
+		{usual, custodian.Protocol, tls.VersionTLS13, tls.VersionTLS13},
+		{usual, custodian.Protocol, tls.VersionTLS12, 0},
 		{usual, recovery.Protocol, tls.VersionTLS12, 0},
 		{strict, "http/1.1", tls.VersionTLS13, tls.VersionTLS13},
 		{strict, "http/1.1", tls.VersionTLS12, 0},

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -24,7 +24,7 @@ type custodians struct {
 	node      dsv.NodeID
 	groupFile string // keys.people: the custodians' public keys; may be empty
 	dir       *dataDir
-	gate      *people.Gate // accepts the shares that custodians submit
+	gate      *custodian.Gate // accepts the shares that custodians submit
 	log       *slog.Logger
 
 	group   atomic.Value // a string, see activeGroup
@@ -37,7 +37,7 @@ func newCustodians(cfg config.Config, dir *dataDir, keepers *keeper.Client, log 
 		node:      cfg.Node.ID,
 		groupFile: cfg.Keys.Custodians,
 		dir:       dir,
-		gate:      &people.Gate{File: dir.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: keepers, Log: log},
+		gate:      &custodian.Gate{File: dir.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: keepers, Log: log},
 		log:       log,
 	}
 }
@@ -80,14 +80,14 @@ func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
 	if err := identity.WriteAtomic(c.dir.sharesFile(), header.Shares, 0o600); err != nil {
 		return err
 	}
-	opt.Known, err = people.RootCheck(c.dir.sharesFile())
+	opt.Known, err = custodian.RootCheck(c.dir.sharesFile())
 	c.gate.StartAccepting(opt.Known)
 	return err
 }
 
 // exportShares returns the shares for a backup. It fails if no group of custodians could decrypt the backup with them.
 func (c *custodians) exportShares() ([]byte, error) {
-	shares, err := people.ReadShareFile(c.dir.sharesFile())
+	shares, err := custodian.ReadShareFile(c.dir.sharesFile())
 	if errors.Is(c.dir.checkSameDisk(), errOtherDisk) {
 		return nil, errOtherDisk
 	}
@@ -122,7 +122,7 @@ func (c *custodians) refresh(root *keeper.Root) {
 	if c.renewal.set(err) {
 		c.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
-	c.group.Store(people.ActiveGroup(c.dir.sharesFile(), root))
+	c.group.Store(custodian.ActiveGroup(c.dir.sharesFile(), root))
 }
 
 // renew writes new shares of root, unless the present ones are for the group in groupFile.
@@ -137,7 +137,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	if err := c.dir.create(); err != nil {
 		return err
 	}
-	written, err := people.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.checkSameDisk)
+	written, err := custodian.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.checkSameDisk)
 	if written && err == nil {
 		c.log.Info("people have shares of the root key",
 			"needed", group.Threshold, "people", len(group.Custodians), "file", c.dir.sharesFile())

@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/configtest"
 	"github.com/dsvault/dsv/tests/kit/memnet"
@@ -23,9 +23,9 @@ import (
 
 // withCustodians returns a configuration with two custodians.
 func withCustodians(t *testing.T) config.Config {
-	group := people.Group{Threshold: 2}
+	group := custodian.Group{Threshold: 2}
 	for _, name := range []string{"a", "b"} {
-		k, err := people.NewKey(name)
+		k, err := custodian.NewKey(name)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/health"
 )
@@ -83,7 +83,7 @@ func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
 	if opt.Known == nil && !opt.NewDirectory {
 		// The custodians' shares identify the key, too. Without this check the node could accept another key from the
 		// keepers, and overwrite the only shares that decrypt its store.
-		opt.Known, err = people.RootCheck(d.sharesFile())
+		opt.Known, err = custodian.RootCheck(d.sharesFile())
 		return opt, err
 	}
 	if !opt.NeedsNewKey() {
@@ -97,7 +97,7 @@ func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
 func (d *dataDir) retiredKey() (*keeper.Check, error) {
 	check, err := keeper.ReadCheck(filepath.Join(d.retiredDir(), checkName))
 	if err != nil {
-		return people.RootCheck(filepath.Join(d.retiredDir(), sharesName))
+		return custodian.RootCheck(filepath.Join(d.retiredDir(), sharesName))
 	}
 	return &check, nil
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -111,7 +111,7 @@ func (n *Node) newAPI() *api.Server {
 		Protocols:      n.protocols(),
 		Direct:         n.directProtocol(),
 		OtherProtocols: map[string]func(*tls.Conn, func()){
-			people.Protocol: func(c *tls.Conn, authenticated func()) {
+			custodian.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.
 				n.custodians.gate.Serve(c)
 			},

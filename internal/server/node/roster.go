@@ -3,28 +3,28 @@ package node
 import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 )
 
 // roster returns the members of the newest CONFIG record, or nil before one is known.
-func (m *membership) roster() *people.Roster {
+func (m *membership) roster() *custodian.Roster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.active.Load() == nil {
 		return nil
 	}
-	return &people.Roster{
-		Members: lists.Map(m.all(), func(member config.Member) people.Member { return people.Member(member) }),
+	return &custodian.Roster{
+		Members: lists.Map(m.all(), func(member config.Member) custodian.Member { return custodian.Member(member) }),
 		Removed: m.conf.Removed,
 	}
 }
 
 // roster returns the list of members that custodians get, or nil. A sealed node returns the list that it saved when it
 // last ran.
-func (n *Node) roster() *people.Roster {
+func (n *Node) roster() *custodian.Roster {
 	roster := n.members.roster()
 	if roster == nil && !n.dir.memory {
-		roster, _ = people.ReadRoster(n.dir.rosterFile())
+		roster, _ = custodian.ReadRoster(n.dir.rosterFile())
 	}
 	return roster
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/ledger"
@@ -82,7 +82,7 @@ func (d *drill) backup() {
 		return errors.Join(d.c.Close(), os.RemoveAll(d.options.Dir))
 	})
 	d.Step("dsvctl restore, and new machines start", func(ctx context.Context) error {
-		key, err := people.ReadKey(safe("person-1.key"))
+		key, err := custodian.ReadKey(safe("person-1.key"))
 		if err != nil {
 			return err
 		}

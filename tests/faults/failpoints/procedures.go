@@ -13,9 +13,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/faults/failpoints/fail"
 )
 
@@ -144,7 +144,7 @@ func (j *job) restore() {
 		out := j.ctl("backup", id, "--incremental", "--out", j.path("safe-"+id), "--cluster", old.CustodianCluster())
 		j.options.Restore = append(j.options.Restore, regexp.MustCompile(`(?m)^/\S+\.dsvbackup$`).FindString(out))
 	}
-	key, err := people.ReadKey(old.CustodianKey("person-1"))
+	key, err := custodian.ReadKey(old.CustodianKey("person-1"))
 	j.must(err)
 	j.end()
 	j.options.Dir, j.options.Init = j.path("new-site"), []string{"--fingerprint", key.Cluster.ID}

@@ -21,9 +21,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/shard"
 )
 
@@ -176,13 +176,13 @@ func address(host string, port int) string { return net.JoinHostPort(host, strco
 func (t *attacker) custodianShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 	for line := range bytes.Lines(text) {
 		_, line, _ = bytes.Cut(line, []byte(" "))
-		var s people.Share
+		var s custodian.Share
 		if json.Unmarshal(line, &s) != nil {
 			continue
 		}
 		info := fmt.Appendf(nil, "dsv people share 1 %q %q %d %x %d %d %d", t.top.Cluster.ID, string(id), s.Generation, s.Check, s.Threshold, s.Total, s.Index)
 		for _, path := range t.all("people/*.key") {
-			k, err := people.ReadKey(path)
+			k, err := custodian.ReadKey(path)
 			if err != nil {
 				continue
 			}

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // New returns the command dsvctl backup.
@@ -43,7 +43,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 			if o.Out == "" || cluster == "" {
 				return cmdutil.Usage("--out and --cluster are needed: the place for the backup, and the file people/cluster.yaml that dsvctl init made")
 			}
-			info, err := people.ReadCluster(cluster)
+			info, err := custodian.ReadCluster(cluster)
 			if err != nil {
 				return cmdutil.Usage(err.Error())
 			}
@@ -87,7 +87,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 			if cluster == "" {
 				return cmdutil.Usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
 			}
-			info, err := people.ReadCluster(cluster)
+			info, err := custodian.ReadCluster(cluster)
 			if err != nil {
 				return cmdutil.Usage(err.Error())
 			}

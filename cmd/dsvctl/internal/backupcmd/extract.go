@@ -18,8 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/unseal"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // extractOptions are the flags of backup extract.
@@ -150,7 +150,7 @@ func (o *extractOptions) checkFlags(sel extract.Selection, hasVersion bool) erro
 func (o *extractOptions) backupSet(ctx context.Context, backups []string) (extract.Set, error) {
 	set := extract.Set{Backups: backups, Fingerprint: o.fingerprint, Warn: o.app.Note, Progress: o.showProgress()}
 	if o.cluster != "" {
-		info, err := people.ReadCluster(o.cluster)
+		info, err := custodian.ReadCluster(o.cluster)
 		if err != nil {
 			return set, err
 		}

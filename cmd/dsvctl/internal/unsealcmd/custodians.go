@@ -5,8 +5,8 @@ import (
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // NewCustodians returns the command dsvctl people.
@@ -31,7 +31,7 @@ func custodiansKey(a *cmdutil.App) *cobra.Command {
 		Use: "key NAME", Short: "Create your custodian key: NAME.key, and NAME.pub for init or people set", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl people key alice",
 		RunE: func(_ *cobra.Command, list []string) error {
-			if err := people.GenerateKeyFiles(list[0]); err != nil {
+			if err := custodian.GenerateKeyFiles(list[0]); err != nil {
 				return cmdutil.Usage(err.Error())
 			}
 			a.Note("made %s.key, which is yours alone, and %s.pub for whoever runs dsvctl init or dsvctl people set", list[0], list[0])

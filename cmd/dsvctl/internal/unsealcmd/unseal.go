@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/unseal"
-	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/custodian"
 )
 
 type unsealOptions struct {
@@ -78,7 +78,7 @@ problem; 7 all have.`,
 	return c
 }
 
-func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool) error {
+func unsealNodes(ctx context.Context, a *cmdutil.App, k *custodian.Key, check bool) error {
 	survey := k.Survey(ctx)
 	for _, note := range unseal.MemberNotes(survey) {
 		a.Note("%s", note)
@@ -97,7 +97,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	found := survey.Nodes
 	result := struct {
 		Cluster string `json:"cluster"`
-		people.Survey
+		custodian.Survey
 		Custodian string `json:"person"`
 	}{k.Cluster.Name, survey, k.Name}
 	if err := a.Print(result, func(w io.Writer) {
@@ -108,7 +108,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 	}); err != nil {
 		return err
 	}
-	switch lists.Count(found, func(node people.NodeStatus) bool { return !node.ShareValid || node.Problem != "" }) {
+	switch lists.Count(found, func(node custodian.NodeStatus) bool { return !node.ShareValid || node.Problem != "" }) {
 	case 0:
 		if len(survey.Unconfirmed) == 0 {
 			return nil
@@ -120,7 +120,7 @@ func unsealNodes(ctx context.Context, a *cmdutil.App, k *people.Key, check bool)
 }
 
 // shareState describes the state of this custodian's share at a node.
-func shareState(node people.NodeStatus) string {
+func shareState(node custodian.NodeStatus) string {
 	switch {
 	case !node.ShareValid && node.Submitted:
 		return "sent"

@@ -14,15 +14,15 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/people"
 )
 
 // Set is the backups of some nodes, with what it takes to open them.
 type Set struct {
 	Backups     []string // paths, or s3://BUCKET/KEY
 	Fingerprint string   // that every backup must fit
-	Keys        []*people.Key
+	Keys        []*custodian.Key
 
 	Warn     func(string, ...any) // is told of backups that are in doubt
 	Progress func(Progress)       // is called after every few kilobytes

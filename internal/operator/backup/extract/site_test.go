@@ -18,9 +18,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/state"
@@ -32,7 +32,7 @@ type site struct {
 	*core.Cluster
 	t      *testing.T
 	roots  map[dsv.NodeID]*keeper.Root
-	keys   []*people.Key
+	keys   []*custodian.Key
 	dir    string
 	behind bool // what the next backups say of themselves
 }
@@ -46,16 +46,16 @@ func inBubble(t *testing.T, opt core.Options, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
 		opt.Stopped = true
 		s := &site{Cluster: core.New(t, opt), t: t, roots: map[dsv.NodeID]*keeper.Root{}, dir: t.TempDir()}
-		group := people.Group{Threshold: 2}
+		group := custodian.Group{Threshold: 2}
 		for _, name := range []string{"alice", "bob", "carol"} {
-			k := crypt.Must(people.NewKey(name))
+			k := crypt.Must(custodian.NewKey(name))
 			s.keys = append(s.keys, k)
 			group.Custodians = append(group.Custodians, k.Custodian())
 		}
 		for _, n := range s.Nodes {
 			root := s.newRoot(n.ID)
 			s.roots[n.ID] = root
-			_, err := people.WriteShares(s.sharesFile(n), s.Config().ClusterID, n.ID, root, group, func() error { return nil })
+			_, err := custodian.WriteShares(s.sharesFile(n), s.Config().ClusterID, n.ID, root, group, func() error { return nil })
 			s.Must(err)
 			conf := n.Config()
 			conf.RowKey = root.Derive(state.ShardKeyLabel)
@@ -147,7 +147,7 @@ func (s *site) fetch(n *core.Node, file string, base recovery.Index) {
 			Node:    n.ID,
 			Key:     s.roots[n.ID].Derive(recovery.KeyLabel),
 			Member:  n.Config().MemberKey,
-			Shares:  func() ([]byte, error) { return people.ReadShareFile(s.sharesFile(n)) },
+			Shares:  func() ([]byte, error) { return custodian.ReadShareFile(s.sharesFile(n)) },
 		},
 	}
 	const addr = "10.0.3.1:8400"
@@ -182,7 +182,7 @@ func (s *site) set(files ...string) extract.Set {
 	return extract.Set{
 		Backups:     files,
 		Fingerprint: s.Config().ClusterID,
-		Keys:        []*people.Key{s.keys[2], s.keys[0]},
+		Keys:        []*custodian.Key{s.keys[2], s.keys[0]},
 		Warn:        s.t.Logf,
 		Progress:    func(extract.Progress) {},
 	}

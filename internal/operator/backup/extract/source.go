@@ -9,10 +9,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/backupset"
-	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/state"
 )
@@ -57,8 +57,8 @@ func (s Set) open(ctx context.Context) (all sources, err error) {
 var errClosed = errors.New("extract: the backup is not read any further")
 
 // decrypt yields the rows of r in batches.
-func (src *source) decrypt(ctx context.Context, r *recovery.Reader, keys []*people.Key, yield func([]*metapb.Row) bool) error {
-	root, err := people.RecoverRoot(r.Shares, r.ClusterID, r.Node, keys)
+func (src *source) decrypt(ctx context.Context, r *recovery.Reader, keys []*custodian.Key, yield func([]*metapb.Row) bool) error {
+	root, err := custodian.RecoverRoot(r.Shares, r.ClusterID, r.Node, keys)
 	if err != nil {
 		return err
 	}

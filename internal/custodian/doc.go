@@ -27,4 +27,4 @@
 // ID of the public key (32) and the share (33), or zeros in place of the share to query only. The node sends a Response
 // as JSON and closes the connection. It holds at most one share of each custodian, and only correct ones. The Response
 // also lists the members, so that an old key file still finds the current nodes (Key.Survey).
-package people
+package custodian

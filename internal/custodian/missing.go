@@ -1,4 +1,4 @@
-package people
+package custodian
 
 // SharesNeeded returns how many more custodians must submit their shares. It is 0 before the first share and after the last.
 func (g *Gate) SharesNeeded() int {
