@@ -4,7 +4,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// BarrierRecord returns a new barrier (TICK on the wire): a record that changes nothing but the clocks of its
+// BarrierRecord returns a new barrier (BARRIER on the wire): a record that changes nothing but the clocks of its
 // partition.
 func BarrierRecord() *metapb.Record {
 	return &metapb.Record{Version: FirstLevel, Body: &metapb.Record_Barrier{Barrier: &metapb.Barrier{}}}

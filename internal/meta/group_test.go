@@ -136,10 +136,10 @@ func TestGroupBeforeAnotherBodyIsUnreadable(t *testing.T) {
 	group := encode(&metapb.Record{Body: &metapb.Record_Group{Group: &metapb.Group{}}})
 	barrier := encode(BarrierRecord())
 	if rec := Decode(slices.Concat(group, barrier)); rec != nil {
-		t.Errorf("a GROUP and a TICK were read as %v", rec)
+		t.Errorf("a GROUP and a BARRIER were read as %v", rec)
 	}
 	if Decode(slices.Concat(barrier, barrier)) == nil {
-		t.Error("two TICKs are unreadable, though earlier versions read them")
+		t.Error("two BARRIERs are unreadable, though earlier versions read them")
 	}
 }
 

@@ -118,7 +118,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 		},
 		"refused":    func(w *world, _ int) { w.run([]*metapb.Op{w.op(update, "A", ifv(1<<40))}) },
 		"void":       func(w *world, _ int) { w.do(nil) },
-		"TICK":       func(w *world, _ int) { w.do(&metapb.Barrier{}) },
+		"BARRIER":       func(w *world, _ int) { w.do(&metapb.Barrier{}) },
 		"JOIN":       func(w *world, i int) { w.do(w.join("n5", uint64(i+2), 105+i%2)) }, // it has not acknowledged
 		"checkpoint": func(w *world, _ int) { w.checkpoint(func(any) {}) },
 		"CONFIG": func(w *world, _ int) {
@@ -136,7 +136,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 					history(w, i)
 				}
 				last := w.ok(put, "A").Version
-				got := map[string]work{"TICK": w.try(&metapb.Barrier{}), "CONFIG": w.try(next(w)), "JOIN": w.try(w.join("n2", 2, 102))}
+				got := map[string]work{"BARRIER": w.try(&metapb.Barrier{}), "CONFIG": w.try(next(w)), "JOIN": w.try(w.join("n2", 2, 102))}
 				w.checkpoint(func(body any) { got[fmt.Sprintf("%T", body)] = w.try(body) })
 				commit := func(name string, op *metapb.Op) {
 					got[name] = w.try(w.commitOf(w.begin([]*metapb.Op{op}, idem("one more"))))

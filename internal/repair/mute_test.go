@@ -24,7 +24,7 @@ func dropFetches(n *core.Node) {
 	*(*int)(unsafe.Pointer(f.UnsafeAddr())) = 1 << 30
 	n.FetchError.Set(fmt.Errorf("not on the goroutine that reads"))
 	n.OnRequest.Set(func(kind byte, _ []byte) {
-		if kind == fetchKind && !bytes.Contains(debug.Stack(), []byte("serveNow")) {
+		if kind == fetchKind && !bytes.Contains(debug.Stack(), []byte("tryServeInline")) {
 			runtime.Goexit()
 		}
 	})

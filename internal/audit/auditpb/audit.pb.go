@@ -444,7 +444,7 @@ func (x *Filter) GetUntil() int64 {
 	return 0
 }
 
-// SortKey orders the records of all nodes.
+// SortKey orders the audit records of all nodes.
 type SortKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Time          int64                  `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
@@ -479,7 +479,7 @@ func (x *SortKey) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Place.ProtoReflect.Descriptor instead.
+// Deprecated: Use SortKey.ProtoReflect.Descriptor instead.
 func (*SortKey) Descriptor() ([]byte, []int) {
 	return file_audit_proto_rawDescGZIP(), []int{4}
 }
@@ -823,7 +823,7 @@ func (*Request_Inventory) isRequest_Question() {}
 
 func (*Request_Part) isRequest_Question() {}
 
-// Newest asks for the newest records before a place, without those that count repetitions.
+// Newest asks for the newest records before a sort key, without those that count repetitions.
 type Newest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Filter        *Filter                `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
@@ -1880,8 +1880,8 @@ const file_audit_proto_rawDesc = "" +
 	"\toperation\x18\x04 \x01(\tR\toperation\x12\x18\n" +
 	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x14\n" +
 	"\x05since\x18\x06 \x01(\x03R\x05since\x12\x14\n" +
-	"\x05until\x18\a \x01(\x03R\x05until\"K\n" +
-	"\x05Place\x12\x12\n" +
+	"\x05until\x18\a \x01(\x03R\x05until\"M\n" +
+	"\aSortKey\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1a\n" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\"d\n" +
@@ -1905,10 +1905,10 @@ const file_audit_proto_rawDesc = "" +
 	"\x04copy\x18\n" +
 	" \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04copyB\n" +
 	"\n" +
-	"\bquestion\"y\n" +
+	"\bquestion\"{\n" +
 	"\x06Newest\x12,\n" +
-	"\x06filter\x18\x01 \x01(\v2\x14.dsv.audit.v1.FilterR\x06filter\x12+\n" +
-	"\x06before\x18\x02 \x01(\v2\x13.dsv.audit.v1.PlaceR\x06before\x12\x14\n" +
+	"\x06filter\x18\x01 \x01(\v2\x14.dsv.audit.v1.FilterR\x06filter\x12-\n" +
+	"\x06before\x18\x02 \x01(\v2\x15.dsv.audit.v1.SortKeyR\x06before\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"/\n" +
 	"\aRelated\x12$\n" +
 	"\x02to\x18\x01 \x03(\v2\x14.dsv.audit.v1.RecordR\x02to\"d\n" +
@@ -1963,14 +1963,14 @@ const file_audit_proto_rawDesc = "" +
 	"\x06frames\x18\x06 \x01(\fR\x06frames\x12\x12\n" +
 	"\x04hash\x18\a \x01(\fR\x04hash\x12\x16\n" +
 	"\x06sender\x18\b \x01(\tR\x06sender\x12&\n" +
-	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xf8\x03\n" +
+	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xfa\x03\n" +
 	"\bResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x18\n" +
 	"\adamaged\x18\x03 \x01(\bR\adamaged\x12.\n" +
 	"\arecords\x18\x04 \x03(\v2\x14.dsv.audit.v1.RecordR\arecords\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\x12-\n" +
-	"\ahorizon\x18\x06 \x01(\v2\x13.dsv.audit.v1.PlaceR\ahorizon\x12\x16\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12/\n" +
+	"\ahorizon\x18\x06 \x01(\v2\x15.dsv.audit.v1.SortKeyR\ahorizon\x12\x16\n" +
 	"\x06resume\x18\a \x01(\x04R\x06resume\x122\n" +
 	"\bbookmark\x18\b \x01(\v2\x16.dsv.audit.v1.BookmarkR\bbookmark\x121\n" +
 	"\bproblems\x18\t \x03(\v2\x15.dsv.audit.v1.ProblemR\bproblems\x12(\n" +
@@ -2003,7 +2003,7 @@ var file_audit_proto_goTypes = []any{
 	(*Head)(nil),      // 1: dsv.audit.v1.Head
 	(*Heads)(nil),     // 2: dsv.audit.v1.Heads
 	(*Filter)(nil),    // 3: dsv.audit.v1.Filter
-	(*SortKey)(nil),   // 4: dsv.audit.v1.Place
+	(*SortKey)(nil),   // 4: dsv.audit.v1.SortKey
 	(*Bookmark)(nil),  // 5: dsv.audit.v1.Bookmark
 	(*Cursor)(nil),    // 6: dsv.audit.v1.Cursor
 	(*Request)(nil),   // 7: dsv.audit.v1.Request
@@ -2037,7 +2037,7 @@ var file_audit_proto_depIdxs = []int32{
 	20, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
 	16, // 11: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
 	3,  // 12: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
-	4,  // 13: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.Place
+	4,  // 13: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.SortKey
 	0,  // 14: dsv.audit.v1.Related.to:type_name -> dsv.audit.v1.Record
 	3,  // 15: dsv.audit.v1.Sum.filter:type_name -> dsv.audit.v1.Filter
 	3,  // 16: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
@@ -2051,7 +2051,7 @@ var file_audit_proto_depIdxs = []int32{
 	17, // 24: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
 	1,  // 25: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
 	0,  // 26: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 27: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.Place
+	4,  // 27: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.SortKey
 	5,  // 28: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
 	22, // 29: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
 	1,  // 30: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head

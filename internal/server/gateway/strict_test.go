@@ -188,7 +188,7 @@ func TestUndecidedWriteIsPassedByABarrier(t *testing.T) {
 			t.Errorf("it took %v", l.took)
 		}
 		if n := c.Nodes[0].Rep.Partitions.Applied(0) - before; n != 1 {
-			t.Errorf("%d records, want one TICK", n)
+			t.Errorf("%d records, want one BARRIER", n)
 		}
 		// Committed in the log, and neither the reader nor the holders know it yet.
 		for i := range c.Nodes {

@@ -359,7 +359,7 @@ func TestStagedTransactionsExpire(t *testing.T) {
 		}
 		quiet(t, c.Nodes[0], 0, 0)
 		if barriers := c.Nodes[0].Rep.Partitions.Applied(0) - before; barriers > 16 {
-			t.Errorf("%d records for it: a TICK per ttl and node is enough", barriers)
+			t.Errorf("%d records for it: a BARRIER per ttl and node is enough", barriers)
 		}
 	})
 }

@@ -148,7 +148,7 @@ end: d_step { committed -> reading = 1; turn = LIARS; token = 0; printf("a read 
   :: d_step { lied < LIARS -> lie(0, GARBAGE) }
   :: d_step { lied < LIARS -> lie(1, committed) }
   :: d_step { lied < LIARS -> lie(2, 3 - committed) }
-  :: d_step { answers == K && place > 1 && !bug(EndlessWait) -> place = 0; reader = 1; printf("the reader appends a TICK, and applies it\n") }
+  :: d_step { answers == K && place > 1 && !bug(EndlessWait) -> place = 0; reader = 1; printf("the reader appends a BARRIER, and applies it\n") }
   :: d_step { !reader -> reader = 1; printf("the reader applies the record\n") }
   :: d_step { answers == K && reader >= place && (reader || !undecided) ->
        printf("the reader answers\n");

@@ -240,9 +240,9 @@ end: do
        witness(undecided && asked == last-1);                     /* the newest holders name the write as staged */
        witness(joins == JOINS && (!HEIRS || STAY || removed[0]) && !asked);   /* the reader asks before the changes */
 #if K + W == N + 1 && LIAR == NOBODY
-       witness(reader < last);                                    /* only a TICK shows it */
+       witness(reader < last);                                    /* only a BARRIER shows it */
 #endif
-       if :: x != asked && !bug(NoTick) -> reader = last; printf("the reader appends a TICK, and applies it\n") :: else fi;
+       if :: x != asked && !bug(NoTick) -> reader = last; printf("the reader appends a BARRIER, and applies it\n") :: else fi;
        printf("the reader answers behind record %d\n", reader);
        assert(reader == last);                                    /* it knows of the write */
        answered = 1 }

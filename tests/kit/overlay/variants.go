@@ -59,7 +59,7 @@ var Variants = []Variant{
 		{"internal/server/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
 	// The effect of records is committed first, and the position in a second transaction.
 	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
-		{"internal/server/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
+		{"internal/server/replica/apply.go", "run := meta.NewApplier(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewApplier(via)"},
 		{"internal/server/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = a.db.store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
@@ -82,7 +82,7 @@ var Variants = []Variant{
 		{"internal/server/gateway/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
 	// A reader ignores the place of the newest change of owners.
 	{Name: "reader-without-owners", Seed: 49, Edits: []Edit{
-		{"internal/server/gateway/read_gather.go", "r.decided, answer.Decided, answer.OwnersChangedAt", "r.decided, answer.Decided"}}},
+		{"internal/server/gateway/read_gather.go", "r.decided, answer.Decided, answer.HoldersChangedAt", "r.decided, answer.Decided"}}},
 	// Stores acknowledge before a change of owners is known.
 	{Name: "ack-before-owners-known", Seed: 77, Edits: []Edit{
 		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
@@ -163,5 +163,5 @@ var Variants = []Variant{
 		{"internal/store/badger/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
 	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
 	{Name: "rebuild-without-leaving", Seed: 1, Fault: "topics hidden", Exact: true, Edits: []Edit{
-		{"internal/operator/rebuild/close.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
+		{"internal/operator/rebuild/close.go", "lists.Parallel(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.Parallel(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }
