@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -106,10 +107,14 @@ func (a *totals) String() string {
 	return fmt.Sprintf("%d seeds, %.0f simulated minutes, %.1f per real minute\n%v", a.runs.Load(), simulated.Minutes(), float64(simulated)/float64(time.Since(a.began)), &a.counts)
 }
 
+// absolutePath matches the paths in errors. Their temporary folders and descriptors differ from run to run.
+var absolutePath = regexp.MustCompile(` /\S+`)
+
 // fingerprint sums up the faults and every state that a node has shown. These have the ids and times of all
 // writes. The random number follows from how often goroutines have taken turns.
 func (r *run) fingerprint() string {
-	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, r.steps, r.seen.digests, time.Now().UnixNano(), rand.Uint64())))
+	steps := absolutePath.ReplaceAllString(strings.Join(r.steps, "\n"), " ")
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, steps, r.seen.digests, time.Now().UnixNano(), rand.Uint64())))
 }
 
 // run is a world in which faults come. One goroutine makes and ends them all, and owns what has no lock.
