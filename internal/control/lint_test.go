@@ -28,7 +28,7 @@ var pureNames = map[string][]string{
 		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace", "Protected",
 	},
 	module + "/internal/auth": {
-		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "Scope", "Signed", "VerifySettingAny",
+		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "SigningScope", "VerifySetting", "VerifySettingAny",
 		"TokenKey", "TokenSet", "TokenType",
 		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
 		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",

@@ -83,7 +83,7 @@ var clusterLines = []line{
 		// No client sees these. They are right if each node is in sync, follows the log and has the state of the others.
 		name: "a whole copy on each node",
 		kinds: []string{
-			"record join", "record tick", "record mark", "record confirm", "record state",
+			"record join", "record barrier", "record mark", "record confirm", "record chunk",
 			"row mh", "row mj", "row mk", "row rp", "row rq",
 			"row ra", "row re", "row rf", "row rg", "row rh", "row ri", "row rk", "row rl", "row rm", "row ro",
 			"row rt", "row ru", "row rv", "row rw", "row rx", "row ry", "row rz",

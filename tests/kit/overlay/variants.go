@@ -20,17 +20,17 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
-		{"internal/server/replica/stage_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
-	// Coordinator and log are both content with w-1 acknowledgements.
+		{"internal/server/replica/prepare_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
+	// Gateway and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
-		{"internal/server/txn/runner.go", "need: r.member.Quorum.W,", "need: r.member.Quorum.W - 1,"},
+		{"internal/server/txn/runner.go", "writeQuorum: r.member.Quorum.W,", "writeQuorum: r.member.Quorum.W - 1,"},
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/server/txn/outcome.go", "if a.handed() {", "if a.handed() { return Result{Tx: a.tx}, cause }; if a.handed() {"}}},
+		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { return Result{Tx: a.tx}, cause }; if a.commitSent() {"}}},
 	// The holders are asked to drop their shards after COMMIT was handed to the log.
 	{Name: "revoke-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/server/txn/outcome.go", "if a.handed() {", "if a.handed() { a.revoke();"}}},
+		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { a.abort();"}}},
 	// A write does not know that its group has handed its COMMIT to the log.
 	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
 		{"internal/server/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
@@ -42,7 +42,7 @@ var Variants = []Variant{
 	// A COMMIT counts without the 32 bytes that its transaction id is made of.
 	{Name: "commit-without-32-bytes", Seed: 2, Exact: true, Edits: []Edit{
 		{"internal/meta/commit.go", "return nil, VoidPreimage, nil", ""}}},
-	// The acknowledgement of a store counts though it is not the one in force.
+	// The acknowledgement of a store counts though it is not the active one.
 	{Name: "replaced-store-counts", Seed: 2, Edits: []Edit{
 		{"internal/meta/commit.go", "bytes.Equal(m.stores.Stores[i].GetStoreId(), a.GetStoreId())", "!bytes.Equal(m.stores.Stores[i].GetStoreId(), nil)"}}},
 	// Nobody checks the signatures of acknowledgements in a COMMIT.
@@ -57,13 +57,13 @@ var Variants = []Variant{
 	// A node dates records by its own clock.
 	{Name: "own-clock-decides", Seed: 1, Edits: []Edit{
 		{"internal/server/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
-	// The effect of records is committed first, and the position in a second transaction.
+	// The effect of records is committed first, and the offset in a second transaction.
 	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
-		{"internal/server/replica/apply.go", "run := meta.NewApplier(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewApplier(via)"},
-		{"internal/server/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
+		{"internal/server/replica/apply.go", "machines := meta.NewApplier(tx)", "via := &struct{ store.Txn }{tx}; machines := meta.NewApplier(via)"},
+		{"internal/server/replica/apply.go", "if err := machines.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = a.db.store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
-			if err := run.Flush();`}}},
+			if err := machines.Flush();`}}},
 
 	// A node that pulls applies what any one holder sends.
 	{Name: "pull-believes-one", Seed: 2, Fault: "cut from the log", Edits: []Edit{
@@ -77,21 +77,21 @@ var Variants = []Variant{
 	// A reader ignores the transactions that holders have staged.
 	{Name: "reader-without-staged", Seed: 1, Edits: []Edit{
 		{"internal/server/gateway/read_staged.go", "range a.Staged {", "range a.Staged[:0] {"}}},
-	// A reader ignores the place of the newest change of the secret.
+	// A reader ignores the offset of the newest change of the secret.
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
-		{"internal/server/gateway/read_gather.go", "max(r.decided, answer.Decided,", "max(r.decided,"}}},
-	// A reader ignores the place of the newest change of owners.
+		{"internal/server/gateway/read_gather.go", "max(r.decidedOffset, answer.Decided,", "max(r.decidedOffset,"}}},
+	// A reader ignores the offset of the newest holder change.
 	{Name: "reader-without-owners", Seed: 49, Edits: []Edit{
-		{"internal/server/gateway/read_gather.go", "r.decided, answer.Decided, answer.HoldersChangedAt", "r.decided, answer.Decided"}}},
-	// Stores acknowledge before a change of owners is known.
+		{"internal/server/gateway/read_gather.go", "r.decidedOffset, answer.Decided, answer.HoldersChangedAt", "r.decidedOffset, answer.Decided"}}},
+	// Stores acknowledge before a holder change is confirmed.
 	{Name: "ack-before-owners-known", Seed: 77, Edits: []Edit{
-		{"internal/server/replica/stage.go", "if durable {", "if false {"}}},
+		{"internal/server/replica/prepare.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/server/gateway/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(any(r.secrets.cfg.Status).(interface{ Members() []dsv.MemberStatus }).Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
+		{"internal/server/gateway/read.go", "r.hasEnoughReplies(began):", `(r.hasEnoughReplies(began) || r.replies >= r.k-lists.Count(any(r.secrets.cfg.Status).(interface{ Members() []dsv.MemberStatus }).Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`},
 		{"internal/server/gateway/secrets.go", "type Secrets struct {", "type Secrets struct { cfg Config;"},
 		{"internal/server/gateway/secrets.go", "return &Secrets{", "return &Secrets{ cfg: cfg,"},
-		{"internal/server/status/status.go", "// New returns a Reporter.", "func (rp *Reporter) Members() []dsv.MemberStatus { return rp.cfg.Probe.Members() }"}}},
+		{"internal/server/status/status.go", "// New returns a Reporter.", "func (rp *Reporter) Members() []dsv.MemberStatus { return rp.cfg.NodeView.Members() }"}}},
 
 	// Shards.
 
@@ -102,12 +102,12 @@ var Variants = []Variant{
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/format.go", "!bytes.Equal(Digest(encoded), digest)", "false && !bytes.Equal(Digest(encoded), digest)"}}},
-	// A shard that was made again is not checked against its digest.
+	// A shard that was repaired is not checked against its digest.
 	{Name: "remade-digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/helpers.go", "!bytes.Equal(Digest(out), digest)", "false && !bytes.Equal(Digest(out), digest)"}}},
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
-		{"internal/server/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
+		{"internal/server/replica/decide.go", "if len(expired) == 0 {", "if len(expired) >= 0 {"}}},
 	// The shards of a refused write stay.
 	{Name: "refused-shards-stay", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/server/replica/decide.go", "dropShards(tx, out, sets...)", "dropShards(tx, out, sets[:0]...)"}}},
@@ -135,10 +135,10 @@ var Variants = []Variant{
 		{"internal/shard/helpers.go", "own.Set, own.Rank, rank)", "dsv.ShareSet{}, own.Rank, rank)"}}},
 	// The secret that two helpers share is wiped before it is used.
 	{Name: "masks-of-zeros", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/server/replica/help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
+		{"internal/server/replica/repair_help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/server/replica/stage.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
+		{"internal/server/replica/prepare.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/server/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
@@ -148,7 +148,7 @@ var Variants = []Variant{
 		{"internal/auth/signer.go", "[]byte(s.ID), store[:])", "[]byte(s.ID))"}}},
 	// Each record looks through all outcomes for old ones.
 	{Name: "record-reads-all-outcomes", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/meta/expire.go", "\th := m.head\n", "h := m.head\n_, _, _ = m.tx.Scan(rowKey(m.p, kindTx, 0), store.Page{})\n"}}},
+		{"internal/meta/outcome_gc.go", "\th := m.head\n", "h := m.head\n_, _, _ = m.tx.Scan(rowKey(m.p, kindTx, 0), store.Page{})\n"}}},
 
 	// Disks and logs.
 
@@ -161,7 +161,7 @@ var Variants = []Variant{
 	// A failed sync of a write-ahead log counts as a good one.
 	{Name: "failed-sync-counts", Seed: 1, Fault: "disk fails", Exact: true, Edits: []Edit{
 		{"internal/store/badger/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
-	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
+	// The nodes go on in hidden topics that show again, while the operator rebuilds the log from what they had.
 	{Name: "rebuild-without-leaving", Seed: 1, Fault: "topics hidden", Exact: true, Edits: []Edit{
 		{"internal/operator/rebuild/close.go", "lists.Parallel(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.Parallel(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }
