@@ -14,9 +14,9 @@
 #define OtherConfig     5        /* it counts answers of another epoch than that of its CONFIG */
 #define CountsTwice     6        /* it counts two answers of one member */
 #define AsksOnlyK       7        /* k answers end the first round, where k + w is n + 1 */
-#define OutvotesExtra   8        /* k equal answers win against the extra one, though no holder was sent its position */
-#define KeepsAnswers    9        /* answers of earlier rounds count beside those that have waited for the position */
-#define IgnoresPosition 10       /* a holder does not wait for the position */
+#define OutvotesExtra   8        /* k equal answers win against the extra one, though no holder was sent its offset */
+#define KeepsAnswers    9        /* answers of earlier rounds count beside those that have waited for the offset */
+#define IgnoresPosition 10       /* a holder does not wait for the offset */
 /* These are no bugs, but limits of the protocol. */
 #define LiarAndSilence 11        /* a holder lies, k + w is n + 1, and only k holders answer in time */
 #define LiarAndZombie  12        /* a holder lies, and the process of a replaced store keeps running */
@@ -72,7 +72,7 @@ bool reading;
 bit epoch;                       /* of its CONFIG */
 bool again;                      /* this is not its first round */
 byte position;                   /* what it has sent in this round */
-bool informed;                   /* a quorum of holders had answered before it chose that position */
+bool informed;                   /* a quorum of holders had answered before it chose that offset */
 byte turn;                       /* the member whose answer comes next, or never */
 byte answers, highest;
 byte equal[OFFSETS];
@@ -107,7 +107,7 @@ end: do
   od
 }
 
-/* The client gets the state at an offset, and a position. */
+/* The client gets the state at an offset, and the offset that the holder reports. */
 inline take(at, reported) {
   answers++; highest = (reported > highest -> reported : highest);
   y = (bug(OnlyVersions) -> (at < written -> 0 : written) : at);

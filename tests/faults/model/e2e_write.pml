@@ -1,14 +1,14 @@
-/* An end-to-end client stages a write itself, hands COMMIT to a liar, and learns the outcome from the holders.
+/* An end-to-end client prepares a write itself, hands COMMIT to a liar, and learns the outcome from the holders.
    README.md maps each step to the code.
 
-   The first k-1 ranks lie, and the transaction id names one of them as coordinator. They acknowledge anything and store nothing.
-   With an ordinary token, they can stage a PREPARE of their own under the client's id. Once they have the random bytes, they append
+   The first k-1 ranks lie, and the transaction id names one of them as gateway. They acknowledge anything and store nothing.
+   With an ordinary token, they can send a PREPARE of their own under the client's id. Once they have the random bytes, they append
    either COMMIT, at any time. The last rank can get a new store. A CONFIG with a new member ends the transaction as its time does.
    To start over is to believe that the write had no effect, so one attempt stands for all. */
 #include "model.h"
 
 /* Injected bugs that the search must find. BUG selects one of them. */
-#define CoordinatorAborts 1      /* the node that the id names may abort the client's stage */
+#define CoordinatorAborts 1      /* the node that the id names may abort the client's write */
 #define AnyAuthor       2        /* a holder stages a PREPARE whose author is not the caller */
 #define CoordinatorDraws 3       /* that node draws the random bytes */
 #define AnyCaller       4        /* the client accepts a verdict that names another caller */

@@ -71,7 +71,7 @@ inline hear(n, whom) {
   settled[n] = settled[n] || same >= max(K - 1, N - K);
   shared[n] = shared[n] || settled[n] || same >= max(K - 1, heard - K + 1);
   stopped[n] = differ >= K && (differ > same || bug(FewerOutvote));
-  printf("%d hears %d owners: %d agree, and %d differ\n", n, heard, same, differ);
+  printf("%d hears %d holders: %d agree, and %d differ\n", n, heard, same, differ);
   count(y, way[i] != BEFORE && way[i] != way[n]);
   assert(!stopped[n] || y >= K);                                 /* it takes k holders to stop a node */
   count(y, way[i] == way[n] && (i == n || !stopped[i] && has(whom, i)));

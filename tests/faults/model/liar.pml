@@ -1,13 +1,13 @@
 /* One transaction id, and a compromised node (the liar) that holds rank 0. README.md maps each step to the code.
 
-   The id belongs to the liar or to an honest coordinator. Two PREPAREs have that id: an honest coordinator sends the first, and
+   The id belongs to the liar or to an honest gateway. Two PREPAREs have that id: an honest gateway sends the first, and
    the liar sends either, with any shard. The liar sees every acknowledgement, may write to the log, stores nothing, and gives the
    reader any response. It cannot forge signatures or hashes. members.pml has a liar across a holder change. */
 #include "model.h"
 
 /* Injected bugs that the search must find. BUG selects one of them. */
-#define ForeignId       1        /* a holder takes a PREPARE under the id of another coordinator */
-#define ForeignRevoke   2        /* it lets another node revoke */
+#define ForeignId       1        /* a holder takes a PREPARE under the id of another gateway */
+#define ForeignRevoke   2        /* it lets another node abort */
 #define NoRights        3        /* it does not authorize the caller */
 #define TwoPrepares     4        /* it acknowledges a second PREPARE under one id */
 #define UncheckedStage  5        /* it does not check the shard against the digest in PREPARE */
@@ -52,7 +52,7 @@ byte shard[N];                   /* to whose digest it fits: 1, 2 or */
 bool applied[N];
 byte acks[3];                    /* of each PREPARE: one bit for each holder */
 
-/* The honest coordinator. */
+/* The honest gateway. */
 bool handed;                     /* its COMMIT has shown the random bytes */
 bool denied;                     /* it has told its client that nothing took effect */
 
@@ -89,7 +89,7 @@ end: do
   :: d_step { ON -> stage(2, 2, 1) }
   :: d_step { ON -> stage(1, GARBAGE, 1) }
   :: d_step { ON && row[_pid] && !revoked[_pid] && (own || denied || bug(ForeignRevoke)) ->
-       revoked[_pid] = 1; shard[_pid] = 0; printf("holder %d removes the shard, which is revoked\n", _pid) }
+       revoked[_pid] = 1; shard[_pid] = 0; printf("holder %d removes the shard, which is aborted\n", _pid) }
   :: d_step { ON && over && !applied[_pid] ->
        printf("holder %d applies the record\n", _pid);
        witness(committed && row[_pid] && row[_pid] != committed);  /* it has staged the other PREPARE */
@@ -123,7 +123,7 @@ proctype Log() {
 end: do
   :: d_step { !over && !own && !handed && !denied ->
        x = 0; for (HONEST) { x = x + has(acks[1], i) }
-       if :: x + LIARS >= W -> handed = 1; printf("the coordinator hands COMMIT over\n") :: else fi }
+       if :: x + LIARS >= W -> handed = 1; printf("the gateway hands COMMIT over\n") :: else fi }
   :: d_step { !over && !own && !handed && !denied -> denied = 1; printf("the client is told that nothing took effect\n") }
   :: d_step { !over -> commit(1) }
   :: d_step { !over -> commit(2) }
@@ -135,7 +135,7 @@ end: do
 inline take(s) { if :: shards < K && s && (s == committed || bug(FalseShard)) -> shards++; mixed = mixed || s != committed :: else fi }
 inline count(at) { if :: answers < K -> answers++; place = (at > place || bug(LastPlace) -> at : place) :: else fi }
 inline pass() { row[turn] = 0; revoked[turn] = 0; shard[turn] = 0; applied[turn] = 0; turn++ }
-inline lie(at, s) { lied++; count(at); take(s); printf("the liar answers: place %d, shard %d\n", at, s) }
+inline lie(at, s) { lied++; count(at); take(s); printf("the liar answers: offset %d, shard %d\n", at, s) }
 
 proctype Reader() {
   byte lied;

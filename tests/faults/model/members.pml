@@ -112,7 +112,7 @@ bool undecided;                  /* one of them names the write as staged */
 inline newest(set, at, out) { out = at; do :: out && !has(set, out) -> out-- :: else -> break od; skip }
 inline stop(s) { stopped[s] = 1; applied[s] = 0; staged[s] = 0 }
 
-/* A COMMIT of the epoch before is void, so the coordinator starts over. */
+/* A COMMIT of the epoch before is void, so the gateway starts over. */
 inline config() {
   last++; configs = configs | 1 << last; changes = changes | !bug(QuietConfig) << last;
   if :: !bug(OldEpoch) -> begun = 0; epoch = 0; awaited = 0; for (EACH(STORES)) { staged[i] = 0 } :: else fi; skip
@@ -138,7 +138,7 @@ end: do
        if :: ended[_pid] == applied[_pid] -> stop(_pid) :: else fi;
        if :: committed && applied[_pid] == last -> staged[_pid] = 0 :: else fi }
   :: d_step { !committed && !NAMED && _pid < HEIRS && !named[rank(_pid)] ->
-       config(); named[rank(_pid)] = last; printf("record %d: member %d is the heir of %d\n", last, N + _pid, _pid) }
+       config(); named[rank(_pid)] = last; printf("record %d: member %d is the learner for %d\n", last, N + _pid, _pid) }
   :: d_step { LEAVES -> remove(); stop(_pid) }
   :: d_step { LEAVES && MAY_GO_ON -> remove(); printf("the process of store %d goes on\n", _pid) }
   :: d_step { LOSABLE -> lose(); stop(_pid) }
@@ -154,7 +154,7 @@ end: do
        :: lies(_pid) -> printf("store %d answers that it knows of nothing\n", _pid)
        :: else ->
           newest(changes | 1 << last, applied[_pid], x); place = (x > place -> x : place);
-          undecided = undecided || staged[_pid]; printf("store %d answers: place %d, staged %d\n", _pid, x, staged[_pid])
+          undecided = undecided || staged[_pid]; printf("store %d answers: offset %d, staged %d\n", _pid, x, staged[_pid])
        fi;
        answers++; holders = holders & ~(1 << m) }
   od
@@ -200,13 +200,13 @@ end: do
          :: else -> if :: !behind && old < K && !z -> z = 1 :: else fi  /* the code takes old < K for granted: TooManyOld in secret.pml */
          fi
        } } }
-       if :: z -> known = change; printf("the changes of owners up to record %d are known\n", known) :: else fi;
+       if :: z -> known = change; printf("the holder changes up to record %d are known\n", known) :: else fi;
 #if LIAR == NOBODY && HEIRS + JOINS >= K
        witness(z == 1)                                            /* a change is known though k stores were replaced at once */
 #endif
      }
   :: d_step { begun && has(changes, change) && change > known && LIAR != NOBODY ->
-       known = change; printf("member %d says that the changes of owners up to record %d are known\n", LIAR, known) }
+       known = change; printf("member %d says that the holder changes up to record %d are known\n", LIAR, known) }
   od
 }
 

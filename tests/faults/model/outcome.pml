@@ -8,7 +8,7 @@
 /* Injected bugs that the search must find. BUG selects one of them. */
 #define DecidedTwice    1        /* a COMMIT of a decided transaction counts */
 #define ForgottenEarly  2        /* an outcome is forgotten before the time of its transaction is over */
-#define AgainAfterAcks  3        /* the coordinator starts over after a COMMIT with too few acknowledgements */
+#define AgainAfterAcks  3        /* the gateway starts over after a COMMIT with too few acknowledgements */
 #define MissedDecision  4        /* it misses the decision, and sees a later COMMIT that is void for its time */
 #define SilenceDenies   5        /* it says that nothing took effect when the log does not answer */
 #define VoidDrops       6        /* a holder removes its shard after a void COMMIT */
@@ -37,7 +37,7 @@ mtype = { None, Expired, Forgotten };
 #define status(t, at) (by(forgotten[t], at) -> Forgotten : (by(decided[t], at) -> kind[decided[t]] : (by(late[t], at) -> Expired : None)))
 #define effect(t) (decided[t] && kind[decided[t]] == Committed)
 
-/* The coordinator. */
+/* The gateway. */
 byte now;                        /* its try; 2 when it has answered */
 byte seen;                       /* how many records it has applied */
 bool handed[2];
@@ -82,20 +82,20 @@ end: do
 
   :: d_step { now >= t && !acked[t] && status(t, applied) == None ->
        row[t] = 1; shard[t] = 1; acked[t] = 1; printf("the holder stages try %d\n", t) }
-  :: d_step { now > t && !handed[t] && row[t] && shard[t] -> shard[t] = 0; printf("the holder removes the shard of try %d, which is revoked\n", t) }
+  :: d_step { now > t && !handed[t] && row[t] && shard[t] -> shard[t] = 0; printf("the holder removes the shard of try %d, which is aborted\n", t) }
   od
 }
 #undef t
 
 inline deny() { denied = 1; now = 2; printf("the client is told that nothing took effect\n"); assert(!versions) }
-inline again() { if :: now == 0 -> now = 1; printf("the coordinator starts over\n") :: else -> deny() fi }
+inline again() { if :: now == 0 -> now = 1; printf("the gateway starts over\n") :: else -> deny() fi }
 active proctype Coordinator() {
 end: do
-  :: d_step { now < 2 && !handed[now] -> handed[now] = 1; printf("the coordinator hands COMMIT of try %d over\n", now) }
+  :: d_step { now < 2 && !handed[now] -> handed[now] = 1; printf("the gateway hands COMMIT of try %d over\n", now) }
   :: d_step { now < 2 && !handed[now] -> again() }                 /* holders have another epoch */
   :: d_step { now < 2 && (!handed[now] || bug(SilenceDenies)) -> deny() }
   :: d_step { now < 2 && seen < last ->
-       seen++; x = (try[seen] == now -> kind[seen] : None); printf("the coordinator applies record %d\n", seen);
+       seen++; x = (try[seen] == now -> kind[seen] : None); printf("the gateway applies record %d\n", seen);
        if
        :: x == Committed && !bug(MissedDecision) -> now = 2
        :: x == Rejected -> deny()

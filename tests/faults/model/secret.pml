@@ -10,7 +10,7 @@
 /* Injected bugs that the search must find. BUG selects one of them. */
 #define FewerAcks       1        /* w-1 acknowledgements are enough */
 #define DeniedTooEarly  2        /* a client is told that nothing took effect, and COMMIT still counts */
-#define RevokedTooLate  3        /* a shard is revoked though COMMIT was handed over, or dropped by the holder's own clock */
+#define RevokedTooLate  3        /* a write is aborted though COMMIT was handed over, or its shard dropped by the holder's own clock */
 #define LateCommit      4        /* COMMIT counts when the time of its transaction is over */
 #define OldAcks         5        /* acknowledgements of a replaced store count */
 #define SameStore       6        /* a store that lost rows keeps running under its id */
@@ -18,7 +18,7 @@
 #define NoStaged        8        /* holders do not name what they have staged */
 #define OneStaged       9        /* they name one staged write only */
 #define NoDecided      10        /* they do not name the newest change that they know */
-#define UnnamedRevoked 11        /* they do not name what was revoked */
+#define UnnamedRevoked 11        /* they do not name what was aborted */
 #define NoOwners       12        /* they do not name the newest holder change */
 #define OldAnswers     13        /* answers count though the reader has learned of a holder change since */
 #define UnknownOwners  14        /* holders acknowledge after a holder change that few others know */
@@ -46,7 +46,7 @@
 #define JOINS 1
 #endif
 #endif
-#ifndef CHEAT                    /* coordinators commit what they have called without effect and revoked */
+#ifndef CHEAT                    /* gateways commit what they have called without effect and aborted */
 #define CHEAT bug(UnnamedRevoked)
 #endif
 #ifndef ALL_COMMIT               /* no write ends without effect: that can only make a reader wait */
@@ -75,7 +75,7 @@ OfStore row[WRITES];
 #define STAGED  1                /* with the shard */
 #define REVOKED 2                /* without it */
 
-/* The coordinators. */
+/* The gateways. */
 OfStore ack[WRITES];
 bool denied[WRITES];             /* the client was told that nothing took effect */
 
@@ -121,7 +121,7 @@ inline judgeOwners(base) {
     fi
   }
   if
-  :: z > known && (x == 0 || x + y < K) -> known = z; printf("store %d finds that the changes of owners up to record %d are known\n", _pid, z)
+  :: z > known && (x == 0 || x + y < K) -> known = z; printf("store %d finds that the holder changes up to record %d are known\n", _pid, z)
   :: else
   fi
 }
@@ -173,7 +173,7 @@ end: do
        :: else
        fi }
   :: d_step { (denied[t] || bug(RevokedTooLate)) && runs(s) && row[t].at[s] == STAGED ->
-       row[t].at[s] = REVOKED; printf("store %d removes the shard of write %d, which is revoked\n", s, t) }
+       row[t].at[s] = REVOKED; printf("store %d removes the shard of write %d, which is aborted\n", s, t) }
   od
 }
 #undef t
