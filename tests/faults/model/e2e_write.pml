@@ -57,7 +57,7 @@ active [N - LIARS] proctype Holder() {
 end: do
   :: d_step { !row[h] -> stage(OURS); shard[h] = 1; received = received | 1 << h }
   :: d_step { !row[h] -> stage(THEIRS) }
-  :: d_step { shard[h] && bug(CoordinatorAborts) -> shard[h] = 0; printf("holder %d removes the shard, which is aborted\n", h) }
+  :: d_step { shard[h] && bug(CoordinatorAborts) -> shard[h] = 0; printf("holder %d removes the shard of the aborted write\n", h) }
   :: d_step { h == N-1 && !replaced ->
        replaced = 1; row[h] = 0; shard[h] = 0; printf("holder %d has a new store\n", h);
        for (EACH(3)) { acks[i] = acks[i] & ~(!bug(OldStoreAcks) << h) } skip }

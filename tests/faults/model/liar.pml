@@ -89,7 +89,7 @@ end: do
   :: d_step { ON -> stage(2, 2, 1) }
   :: d_step { ON -> stage(1, GARBAGE, 1) }
   :: d_step { ON && row[_pid] && !revoked[_pid] && (own || denied || bug(ForeignRevoke)) ->
-       revoked[_pid] = 1; shard[_pid] = 0; printf("holder %d removes the shard, which is aborted\n", _pid) }
+       revoked[_pid] = 1; shard[_pid] = 0; printf("holder %d removes the shard of the aborted write\n", _pid) }
   :: d_step { ON && over && !applied[_pid] ->
        printf("holder %d applies the record\n", _pid);
        witness(committed && row[_pid] && row[_pid] != committed);  /* it has staged the other PREPARE */
