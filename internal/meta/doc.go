@@ -19,7 +19,7 @@
 //   - GROUP has several COMMITs.
 //   - CONFIG is signed by the operator, and sets the members, the holders, the quorum and the level.
 //   - JOIN activates a node's store. Only the acknowledgements of active stores count.
-//   - BARRIER is a barrier, and only advances the clocks.
+//   - BARRIER only advances the clocks. A node that has applied its own BARRIER has applied every earlier record.
 //   - MARK, CONFIRM and the chunks of a snapshot make a checkpoint: see checkpoint.go.
 //
 // An invalid record is void: it keeps its offset, but has no effect.

@@ -266,16 +266,18 @@ func TestDocumentedTests(t *testing.T) {
 // TestDocumentedSteps checks that the functions named beside the steps of the models exist.
 // Whoever renames one is reminded to check that the model still matches the code.
 func TestDocumentedSteps(t *testing.T) {
-	function := regexp.MustCompile("`([a-z]+)\\.(\\w+)`")
+	function := regexp.MustCompile("`([a-z][a-z0-9]*)\\.(\\w+)`")
 	named := function.FindAllStringSubmatch(documents(t)["tests/faults/model/README.md"], -1)
 	named = slices.DeleteFunc(named, func(m []string) bool { return m[2] == "pml" || m[2] == "sh" })
 	if len(named) < 20 {
 		t.Errorf("only %d functions found", len(named))
 	}
 	for _, m := range named {
-		files, _ := filepath.Glob(programs.InRoot("internal", m[1], "*.go"))
-		ofServer, _ := filepath.Glob(programs.InRoot("internal/server", m[1], "*.go"))
-		files = append(files, ofServer...)
+		var files []string
+		for _, parent := range []string{"internal", "internal/server", "client"} {
+			found, _ := filepath.Glob(programs.InRoot(parent, m[1], "*.go"))
+			files = append(files, found...)
+		}
 		is := regexp.MustCompile(`\nfunc (\(\w+ \*?\w+\) )?` + m[2] + `\(`)
 		if !slices.ContainsFunc(files, func(f string) bool { b, _ := os.ReadFile(f); return is.Match(b) }) {
 			t.Errorf("tests/faults/model/README.md: there is no %s.%s", m[1], m[2])

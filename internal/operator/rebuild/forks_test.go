@@ -156,7 +156,7 @@ func TestTwoLiarsMakeNoToken(t *testing.T) {
 	})
 }
 
-// n5 appends STATE records of 256 KiB. They are not void, and in no tail. Then it claims the snapshot of the node that
+// n5 appends CHUNK records of 256 KiB. They are not void, and in no tail. Then it claims the snapshot of the node that
 // is most behind.
 func TestALiarBreaksTheTails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

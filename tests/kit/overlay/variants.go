@@ -29,7 +29,7 @@ var Variants = []Variant{
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
 		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { return Result{Tx: a.tx}, cause }; if a.commitSent() {"}}},
 	// The holders are asked to drop their shards after COMMIT was handed to the log.
-	{Name: "revoke-after-commit", Seed: 1, Edits: []Edit{
+	{Name: "abort-after-commit", Seed: 1, Edits: []Edit{
 		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { a.abort();"}}},
 	// A write does not know that its group has handed its COMMIT to the log.
 	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
@@ -58,7 +58,7 @@ var Variants = []Variant{
 	{Name: "own-clock-decides", Seed: 1, Edits: []Edit{
 		{"internal/server/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
 	// The effect of records is committed first, and the offset in a second transaction.
-	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
+	{Name: "offset-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
 		{"internal/server/replica/apply.go", "machines := meta.NewApplier(tx)", "via := &struct{ store.Txn }{tx}; machines := meta.NewApplier(via)"},
 		{"internal/server/replica/apply.go", "if err := machines.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = a.db.store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
@@ -81,10 +81,10 @@ var Variants = []Variant{
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
 		{"internal/server/gateway/read_gather.go", "max(r.decidedOffset, answer.Decided,", "max(r.decidedOffset,"}}},
 	// A reader ignores the offset of the newest holder change.
-	{Name: "reader-without-owners", Seed: 49, Edits: []Edit{
+	{Name: "reader-without-holder-change", Seed: 49, Edits: []Edit{
 		{"internal/server/gateway/read_gather.go", "r.decidedOffset, answer.Decided, answer.HoldersChangedAt", "r.decidedOffset, answer.Decided"}}},
 	// Stores acknowledge before a holder change is confirmed.
-	{Name: "ack-before-owners-known", Seed: 77, Edits: []Edit{
+	{Name: "ack-before-holders-known", Seed: 77, Edits: []Edit{
 		{"internal/server/replica/prepare.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
@@ -103,7 +103,7 @@ var Variants = []Variant{
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/format.go", "!bytes.Equal(Digest(encoded), digest)", "false && !bytes.Equal(Digest(encoded), digest)"}}},
 	// A shard that was repaired is not checked against its digest.
-	{Name: "remade-digest-not-checked", Seed: 2, Edits: []Edit{
+	{Name: "repaired-digest-not-checked", Seed: 2, Edits: []Edit{
 		{"internal/shard/helpers.go", "!bytes.Equal(Digest(out), digest)", "false && !bytes.Equal(Digest(out), digest)"}}},
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{

@@ -44,7 +44,7 @@ var rows = []row{
 		{"open the disk", unlock, "nodes/n1/*.*", unauthenticated},
 		{"open the backup", unpack, "people/person-[12].key", "message authentication failed"},
 	}},
-	{"the disks of all nodes, no root key and too few people's keys", "nodes/*/data people/person-1.key", []try{
+	{"the disks of all nodes, no root key and too few custodians' keys", "nodes/*/data people/person-1.key", []try{
 		{steals, steal, "people/person-2.key", unauthenticated},
 	}},
 	{"one node as it runs (memory and disk)", "nodes/n1 least.token statement.n1", []try{
@@ -54,7 +54,7 @@ var rows = []row{
 		{"destroy one", destroy, "nodes/n2 nodes/n3 nodes/n4", stays},
 		{"make a token", grant, "admin.token", noToken},
 	}},
-	{"the certificate and key of one node, until 90 days after its end or until the authority is changed, and reach to its keepers",
+	{"the certificate and key of one node, until 90 days after its end or until the CA is changed, and reach to its keepers",
 		"nodes/n1/ca.crt nodes/n1/tls.* nodes/n1/data nodes/n2/data nodes/n3/data", []try{
 			{"open the disk of that node", unlock, "", ""},
 			{steals, steal, "nodes/n2/*.* nodes/n3/*.*", unproven},
@@ -96,10 +96,10 @@ var rows = []row{
 		{"open the disk", unlock, "", ""},
 		{steals, steal, "nodes/n2/data nodes/n3/data", unauthenticated},
 	}},
-	{"the key file of one of the people", "people/person-1.key nodes/*/data", []try{
+	{"the key file of one custodian", "people/person-1.key nodes/*/data", []try{
 		{steals, steal, "people/person-3.key", unauthenticated},
 	}},
-	{"the key files of as many people as are needed, and a node's disk or backup", "people/person-1.key people/person-2.key nodes/n1/data", []try{
+	{"the key files of as many custodians as are needed, and a node's disk or backup", "people/person-1.key people/person-2.key nodes/n1/data", []try{
 		{"open the disk", unlock, "", ""},
 		{steals, steal, "nodes/n2/data nodes/n3/data", unauthenticated},
 	}},
