@@ -86,6 +86,8 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, done)
 }
 
+// add passes an encrypted record to the client library, unless too many are pending. complete calls done with Kafka's
+// response.
 func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
 	w := &pendingRecord{to: to, since: time.Now(), size: len(r.Value), done: done}
 	p.mu.Lock()

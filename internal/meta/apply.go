@@ -62,7 +62,7 @@ type Join struct {
 type Head struct {
 	Partition  dsv.Partition
 	Offset     int64    // of the newest applied record, -1 before the first
-	T, E       int64    // log clocks, µs
+	T, E       int64    // the log clocks, µs: T dates versions, and E decides deadlines
 	Void       uint64   // how many records had no effect
 	Digest     [32]byte // over all rows and this head; zero before the first record
 	Configured bool
@@ -231,7 +231,7 @@ const (
 	VoidRank         = "another rank"             // CONFIG: a member would hold two shards of a version
 	VoidMalformed    = "malformed"                // a name, id, count or combination out of range
 	VoidPartition    = "another partition"        // the txid or the namespace belongs to another partition
-	VoidPreimage     = "not of its coordinator"   // COMMIT: the preimage does not give the txid
+	VoidPreimage     = "not of its coordinator"   // COMMIT: not by its gateway, as the preimage does not give the txid
 	VoidLate         = "too late"                 // COMMIT: E is more than 10 s above T0
 	VoidSeen         = "txid seen"                // COMMIT of a transaction that is already decided
 	VoidAcks         = "too few acknowledgements" // COMMIT: fewer than w are from active stores

@@ -81,7 +81,8 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	return fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
 }
 
-// boundary returns the time at which the current record opens or closes an interval of the secret.
+// boundary returns the time at which the current record opens or closes an interval of the secret. That is the clock T,
+// but at least 1 µs after the previous boundary, so that no interval is empty while T stands still.
 func (m *machine) boundary(s *opState) int64 {
 	return max(s.secret.row.GetBoundaryUs()+1, m.head.GetTUs())
 }

@@ -249,7 +249,7 @@ type DecidedOp struct {
 	PurgedTo         uint64 // the last version that an earlier purge has removed
 }
 
-// finish writes out as the outcome of the transaction and reports the decision.
+// finish stores the outcome of the transaction, also under its idempotency key, and reports the decision in m.eff.
 func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (err error) {
 	p, key := t.Msg, txKey(t.Tx)
 	out.DecidedOffset = m.in.Offset

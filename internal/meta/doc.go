@@ -19,7 +19,7 @@
 //   - GROUP has several COMMITs.
 //   - CONFIG is signed by the operator, and sets the members, the holders, the quorum and the level.
 //   - JOIN activates a node's store. Only the acknowledgements of active stores count.
-//   - BARRIER is a barrier, and only advances the clocks.
+//   - BARRIER only advances the clocks. A node that has applied its own has applied every record before it.
 //   - MARK, CONFIRM and the chunks of a snapshot make a checkpoint: see checkpoint.go.
 //
 // An invalid record is void: it keeps its offset, but has no effect.
@@ -84,7 +84,10 @@
 //  1. Its idempotency key has no stored outcome. A rejection is an outcome too, except for CodeOvertaken. If there is
 //     one, the code is CodeDuplicate, or idempotency_key_reused if the requests differ in keys, kinds, if_version,
 //     named versions or options.
-//  3. Each secret that a check names has the version that the check says.
+//  2. Each operation meets the precondition of its kind, finds the version that it expects, and may change the
+//     metadata as it asks.
+//  3. Each secret that a check names has the version that the check says. The checks are the request's
+//     request.Meta.Preconditions, about secrets that it has only read.
 //
 // Operations count from 0 in dsv.ShareSet, and from 1 in
 // TxStatus.FailedOp.

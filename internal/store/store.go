@@ -68,7 +68,7 @@ const (
 // return ErrExpired. Keys and values are copied in both directions.
 type Txn interface {
 	// Revision numbers the newest commit that the transaction sees. If the transaction commits writes, their revision
-	// is one higher. Revisions can be compared only while the store stays open.
+	// is one higher. Revisions can be compared only while the store stays open, and are unrelated to the log.
 	Revision() uint64
 	// Get returns the value of a key, or ErrNotFound. An empty value is not nil.
 	Get(key []byte) ([]byte, error)

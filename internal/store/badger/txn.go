@@ -239,6 +239,7 @@ func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool,
 	return rows, more, err
 }
 
+// Commit makes the writes visible, and then waits for a sync of Badger's write-ahead log.
 func (t *txn) Commit() error {
 	at, err := t.commit()
 	if err != nil {
@@ -250,6 +251,7 @@ func (t *txn) Commit() error {
 	return t.s.sync(at)
 }
 
+// CommitNoSync makes the writes visible, and only schedules a sync.
 func (t *txn) CommitNoSync() error {
 	_, err := t.commit()
 	if err == nil {
@@ -258,8 +260,8 @@ func (t *txn) CommitNoSync() error {
 	return err
 }
 
-// commit makes the writes visible. It returns the number of the newest commit that the
-// transaction made or saw.
+// commit hands the writes to Badger and makes them visible, but not durable. It returns the number of the newest commit
+// that the transaction made or saw.
 func (t *txn) commit() (uint64, error) {
 	if err := t.enter(false); err != nil {
 		return 0, err
