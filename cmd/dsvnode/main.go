@@ -1,5 +1,8 @@
 // Command dsvnode runs the processes of a cluster: a node, a keeper, the
 // embedded broker, or all of them in one process for development.
+//
+// This package only parses flags and loads the configuration. `dsvnode serve` goes on in node.Serve, and the comment of
+// package internal/server/node shows the way of a request.
 package main
 
 import (
@@ -30,7 +33,7 @@ func main() { os.Exit(run()) }
 func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, textfile.Interrupt)
+	context.AfterFunc(ctx, textfile.Interrupt) // A signal also ends any wait for a pipe or a terminal.
 	if err := keeper.Harden(); err != nil {
 		fmt.Fprintln(os.Stderr, "dsvnode: memory is not protected from core files:", err)
 	}

@@ -60,8 +60,8 @@ func (o Op) needsKnownVersion(level uint32) bool {
 	return o.Kind == metapb.OpKind_DESTROY && level >= meta.OvertakenLevel || o.Kind == metapb.OpKind_PURGE
 }
 
-// Seal encrypts every value and splits it. It returns the encoded PREPARE, and the shards by operation and rank.
-// The caller wipes those, also after an error.
+// Seal encrypts every value and splits it into shards. It returns the encoded PREPARE, which has only the digests of
+// the shards, and the shards by operation and rank. The caller wipes those, also after an error.
 func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis Basis) (prepare []byte, shards [][][]byte, err error) {
 	p := &metapb.Prepare{
 		Txid:           tx.Bytes(),

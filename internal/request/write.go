@@ -15,7 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Meta has the request's parameters that apply to a write as a whole.
+// Meta has the request's parameters that apply to a write as a whole. It is unrelated to package meta, and to the
+// metadata of a secret.
 type Meta struct {
 	RequestID      string
 	IdempotencyKey string    // "" = none
@@ -61,7 +62,7 @@ type Op struct {
 type Write struct {
 	NS             dsv.Namespace
 	Ops            []Op
-	Checks         []*metapb.Check // secrets that were read, and must be unchanged
+	Checks         []*metapb.Check // Meta.Preconditions: secrets that were read, and must be unchanged
 	Caller         string
 	CallerName     string // of a caller who has logged in
 	RequestID      string

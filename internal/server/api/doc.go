@@ -3,6 +3,9 @@
 // is the native protocol, api/vault is Vault's, api/holder serves end-to-end clients, and api/ui the web console. None
 // of them touches a store, a shard or a keeper: handlers call the parts of a [Gateway], which do the work.
 //
+// An ordinary client sends its token and its values to one node. An end-to-end client splits and combines values
+// itself, and connects directly to each holder, so the code calls its connections and requests "direct".
+//
 // Start with pipeline.go, and then read the routes in v1/table.go.
 //
 // # The pipeline

@@ -17,6 +17,8 @@ import (
 // returns a *dsv.Error for any failure that the caller can act on.
 //
 // The API wipes the values that it passes in, and the values that it gets back.
+//
+// In a node, each interface is implemented by the type of the same name in package gateway: see [GatewayOf].
 type Gateway struct {
 	Auth     Authenticator
 	Secrets  Secrets

@@ -48,7 +48,8 @@ func (s *Server) finishRequest(c *Call, took time.Duration) {
 	}
 }
 
-// run takes the request through the steps of the pipeline to its handler.
+// run takes the request through the steps of the pipeline to its handler, which the protocol's table names. For a
+// native POST of a secret that is v1's call.write, and for a GET its call.get.
 func (c *Call) run() (err error) {
 	if c.Route.Guard == Public || c.Route.Guard == Retired {
 		return c.Route.Handle(c)
@@ -68,7 +69,8 @@ func (c *Call) run() (err error) {
 			return err
 		}
 	}
-	// A signed request counts as unauthenticated throughout, since only the gateway can verify it.
+	// A signed request counts as unauthenticated throughout, since only the gateway can verify it. The guard is
+	// tested again, because resolve may have replaced the route.
 	if c.Route.Guard != Signed {
 		if err := c.Authenticate(); err != nil {
 			return err
@@ -148,6 +150,7 @@ func (c *Call) Authenticate() (err error) {
 	return nil
 }
 
+// sessionOfBearer authenticates the token of an ordinary client. Authenticate gets here through sessionOf.
 func (c *Call) sessionOfBearer(token string) (*gateway.Session, error) {
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()

@@ -50,8 +50,9 @@ func newAuthenticator(cfg Config) *Authenticator {
 	}
 }
 
-// Authenticate returns the session of the bearer of a token. It reads only the settings that this node has
-// applied.
+// Authenticate returns the session of the bearer of a token. It reads only the settings that this node has applied.
+// Settings are the tokens, roles, issuers and bindings in the log's control topic, and their revision grows with each
+// change.
 func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*Session, error) {
 	if err := au.health.CanAuthenticate(); err != nil {
 		return nil, err

@@ -3,6 +3,9 @@
 // w holders and the Kafka log to write one. Start at [Secrets.Write] (one change), [Secrets.Batch] (many together) and
 // [Secrets.Get].
 //
+// n, k and w are the fields of [dsv.Quorum]. Five nodes use n = 5, k = 3 and w = 4. Since k + w > n, every read meets a
+// holder of every acknowledged write. A holder's "rank" is its index among the n, and also the index of its shard.
+//
 // A [Gateway] has these parts, and a caller takes the one that it needs:
 //
 //	Auth      turns a token into a session (authenticator.go)

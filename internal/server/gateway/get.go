@@ -27,6 +27,8 @@ func (sec *Secrets) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.R
 // how fast such reads make the log grow, however many there are.
 const minClockAdvanceInterval = time.Second
 
+// get is Get if needValue is set, and otherwise Head. For a strict read fresh is false, so read has the holders confirm
+// the version.
 func (sec *Secrets) get(
 	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
 ) (_ dsv.Found, err error) {
@@ -69,7 +71,8 @@ func (sec *Secrets) get(
 
 func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
 
-// advanceLogClock appends a BARRIER if the log clock has not passed the instant that a read asks for.
+// advanceLogClock appends a BARRIER if a read asks for an instant (o.At) that the log clock of an idle partition has
+// not passed. For any other read it does nothing.
 func (sec *Secrets) advanceLogClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
 	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= minClockAdvanceInterval {
 		_, _ = sec.appender.Barrier(ctx, p)
@@ -113,7 +116,8 @@ func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) 
 	}
 }
 
-// storedVersionLookup returns a lookup of a version that was found before, by its meta.Version.Number.
+// storedVersionLookup returns a lookup of a version that was found before, by its meta.Version.Number. Unlike the
+// public number that callers see, that number does not start again after a purge.
 func (sec *Secrets) storedVersionLookup(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
 		v, ok, err := meta.LookupVersion(tx, sec.parts.PartitionOf(path.NS), path, number)

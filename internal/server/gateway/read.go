@@ -73,7 +73,7 @@ type result struct {
 	states    map[int]state.ShardState // what the holders reported of their shards, by rank
 	position  dsv.Position
 	pending   bool // see confirmation.pending
-	undecided bool // pending is set only because of a write, which will be decided or expire
+	undecided bool // pending is set, and only because of a write, which will be decided or expire
 }
 
 // quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
@@ -86,8 +86,8 @@ type quorumRead struct {
 	k         int
 
 	match    match
-	offset   int64 // of the snapshot in which match was found
-	applied  int64 // offset applied here before match was looked up
+	offset   int64 // of the snapshot in which match was found; the response reports it
+	applied  int64 // what was applied here just before that snapshot, so at most offset; holders are compared with it
 	reserved int   // bytes of value that were charged to the caller
 
 	request   replica.FetchRequest // what the holders were asked in this round
@@ -115,10 +115,15 @@ const maxSmallShard = 4 << 10
 
 // read answers a query: it looks up the version, confirms that it is the newest if the query needs that, and combines
 // the value. The result has its position set even if the error is a 404 or 410.
+//
+// The first lookup only guesses which shards to ask for, so that one round trip can bring both the shards and the
+// confirmation. See quorumRead.confirm for when it is repeated.
 func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	p := sec.parts.PartitionOf(q.path.NS)
 	err := sec.health.CanRead(p)
-	if err == nil && q.verb != auth.Read && !q.mounts { // any node answers HEAD alone
+	// A node that may have missed a revocation refuses lists, histories and watches. The verb read is exempt: a value
+	// needs other holders, which authorize the caller themselves, and any node may answer a HEAD alone.
+	if err == nil && q.verb != auth.Read && !q.mounts {
 		err = sec.freshness.CheckIsolation()
 	}
 	if err != nil {

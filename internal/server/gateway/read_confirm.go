@@ -19,14 +19,14 @@ const (
 
 // confirmation is the evidence that a read collects about whether this node's state is the newest.
 type confirmation struct {
-	confirmed bool // the match is the newest state, or as fresh as the query asks for
+	confirmed bool // the match is the newest state; true from the start if query.fresh is
 
 	holdersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
 	replies          int          // holders whose answers count
 	decidedOffset    int64        // the largest offset of a decision or holder change in any answer
 	staged           stagedWrites // transactions that holders have staged
 	stagedTruncated  bool         // a holder has staged more transactions than its reply could list
-	behind           bool         // a holder has a log or a store that this node does not know
+	behind           bool         // this node is behind: a holder has a log or a store that it does not know
 	pullUntil        time.Time    // the end of pullWait; zero until the read waits for pulled records
 
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
@@ -66,7 +66,8 @@ func (r *quorumRead) hasEnoughReplies(began time.Time) bool {
 // The rule (docs/design/protocol.md, "A strict read"): of every k holders, one has the newest acknowledged
 // write, staged or decided. So once this node has applied up to the largest offset that k holders call
 // decided, and knows the decision of every transaction that they have staged, its own state at that moment
-// is the newest. The read waits first and looks up afterwards. If a transaction stays undecided, the read
+// is the newest. So confirm waits for that, and then repeats the lookup, unless the holders have named
+// nothing new and nothing was applied since the first one. If a transaction stays undecided, the read
 // waits for one barrier instead. It also needs a barrier if this node has applied a holder change since
 // they were asked, because the answer of a replaced store proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {

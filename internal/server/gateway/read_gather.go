@@ -31,6 +31,7 @@ func (r *quorumRead) sendRequests(ctx context.Context) {
 	if len(acked) < len(r.holders) && !r.match.shareSet().IsZero() {
 		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(acked, uint32(rank)) })
 	}
+	// n-w+2 is the number of replies that toleratesFalseReply requires.
 	if r.confirmed || len(r.holders)-r.secrets.member.Quorum.W+2 <= r.k {
 		r.gathering.Start(r.k)
 	} else {
@@ -54,8 +55,8 @@ func (r *quorumRead) awaitReply(ctx context.Context) error {
 	return nil
 }
 
-// handleReply passes a reply on to the confirmation and the combiner. For a reply that is of no use, it asks one more
-// holder.
+// handleReply passes a holder's response on to the confirmation and the combiner. A reply is that response, or an error
+// in its place. For a reply that is of no use, it asks one more holder.
 func (r *quorumRead) handleReply(reply peer.Reply) {
 	if r.shards.answered(reply.Rank) {
 		return // The k replies must come from k different holders.

@@ -32,8 +32,8 @@ type Session struct {
 	parts *replica.Partitions
 }
 
-// Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller's quota
-// has no room for them.
+// Charge calls ChargeMemory, if it is set, for an answer that is about to take so many bytes of memory. It fails if the
+// caller's quota has no room for them.
 func (s *Session) Reserve(bytes int) error {
 	if s.ChargeMemory == nil {
 		return nil

@@ -16,8 +16,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Write makes one change to one secret. An update or put of the value that is
-// current already, by a caller who may read it, changes nothing.
+// Write makes one change to one secret. An update or put of the value that is current already, by a caller who may read
+// it, changes nothing.
+//
+// CheckWrite validates and authorizes the operation, and transact does the work. runWithRotationRecords, which lies
+// between, only adds the audit records unless the operation is a purge.
 func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error) {
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
@@ -59,6 +62,8 @@ func (sec *Secrets) Batch(
 	return out, request.WithOp(err, "batch", ns.String())
 }
 
+// newRequest returns the transaction for ops. It drops the preconditions if the cluster's format level has none yet.
+// The proof names no verbs, because a holder derives them from the operations.
 func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
 	if sec.parts.ConfigOf(sec.parts.PartitionOf(ns)).Level < meta.ChecksLevel {
 		m.Preconditions = nil
@@ -75,8 +80,9 @@ func (sec *Secrets) runAudited(
 	return written, position, err
 }
 
-// transact runs a transaction, unless its idempotency key already has an outcome. If compare asks for it, an update to
-// the value that the secret already has writes nothing, except for the outcome that an idempotency key has to keep.
+// transact has txn.Runner.Run commit a write, unless its idempotency key already has an outcome. If compare asks for
+// it, an update to the value that the secret already has writes nothing, except for the outcome that an idempotency key
+// has to keep.
 //
 // A request with preconditions never gets the outcome of an earlier try, because it may have read older versions than
 // that try did. It gets request.ErrIdempotencyKeyReused, and its caller reads again.
@@ -107,10 +113,10 @@ func (sec *Secrets) transact(
 		switch {
 		case err != nil:
 			return nil, pos, err
-		case same.Number == 0:
+		case same.Number == 0: // The value counts as different, so the write runs as it is.
 		case !req.NeedsLog():
 			return req.UnchangedResult(same.PublicNumber(), pos), pos, nil
-		default:
+		default: // A KEEP goes through the log in place of the update, and adds no version.
 			keep := *req
 			keep.Write = req.AsKeep(same.Number)
 			toRun = &keep
@@ -128,6 +134,7 @@ func (sec *Secrets) transact(
 	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
 		release = releaseAfterSending(toRun.InFlight, release)
 	}
+	// Without an error, the write has either committed, or the log has found an earlier one with its idempotency key.
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

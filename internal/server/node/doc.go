@@ -21,6 +21,20 @@
 //   - peerMonitor polls the other members for the state of their replicas.
 //   - fileWatcher rereads the node's files, and finds what would make the next start fail.
 //
-// This is the only package that knows the whole replica. unseal.go gives the gateway, the peers and the others the
-// parts of it that they use.
+// # The way of a request
+//
+// Other packages serve the requests. A write passes them in this order:
+//
+//   - api authenticates and authorizes an HTTP request, and api/v1 has its handler.
+//   - gateway carries the request out. The node that has received a request is called its gateway.
+//   - txn runs the two-phase commit.
+//   - peer sends each holder, which is a node that stores shards of the secret, its shards.
+//   - replica is a node's copy of the data. It stores the shards at a holder, and applies the log at every node.
+//   - commitlog appends the COMMIT to Kafka, and delivers it to each replica.
+//   - meta is the state machine that decides the COMMIT.
+//   - store has the rows of the replica and of meta, by default in Badger.
+//
+// A read passes api, gateway, peer and the holders' replicas, and usually appends nothing to the log.
+//
+// This is the only package that knows the whole replica. unseal.go gives the others the parts of it that they use.
 package node

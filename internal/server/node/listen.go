@@ -22,6 +22,7 @@ func (n *Node) listen(ctx context.Context) error {
 	return n.startAPI()
 }
 
+// startPeers opens the port between nodes. Their requests, such as prepares and fetches, arrive in peer.Peers.Serve.
 func (n *Node) startPeers(ctx context.Context) error {
 	listener, err := n.env.Listen("tcp", n.cfg.Peer.Listen)
 	if err != nil {

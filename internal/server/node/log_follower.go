@@ -31,8 +31,8 @@ const (
 	inspectInterval = 2 * time.Minute
 )
 
-// logFollower connects a node's replica to the right generation of the log, and notices when a rebuilt log has
-// replaced that generation.
+// logFollower connects a node's replica to the right generation of the log, and notices when a rebuilt log has replaced
+// that generation. It applies no log records: the replica does. All nodes follow the log alike, and none leads.
 type logFollower struct {
 	client commitlog.Config // how to reach Kafka, as configured when the node started
 	// readClient returns how to reach Kafka according to the configuration file as it is now.

@@ -52,7 +52,7 @@ type Node struct {
 	backups  backupLedger
 	alarms   health.Alarms
 	stopping atomic.Bool // see Drain
-	restarts bool        // Serve starts another Node when this one fails with errLogReplaced or errNewKey
+	restarts bool        // Serve runs this Node, and so can start another one after it
 
 	cancel    context.CancelFunc // ends the goroutines of wg; nil before Start
 	wg        sync.WaitGroup

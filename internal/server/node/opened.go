@@ -22,7 +22,7 @@ import (
 type openedParts struct {
 	rowKey, backupKey dsv.Secret
 
-	database   *sealed.Store // the same as store, or nil if that is not in a database
+	database   *sealed.Store // the same as store if that is in an external database; nil with Badger
 	savedFiles fileCopies    // the database's copies of copiedFiles
 
 	store   store.Backend

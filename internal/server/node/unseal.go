@@ -44,7 +44,8 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	return n.beginServing(ctx, o)
 }
 
-// collectRootKey returns the root key once the custodians have their shares and its check is in the data directory.
+// collectRootKey returns the root key once the custodians have their shares of it, and the data directory has its
+// keeper.Check, by which the next start recognizes the key.
 func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*keeper.Root, error) {
 	if err := n.dir.retryWhileFull(ctx, func() error { return n.custodians.importShares(&opt) }); err != nil {
 		return nil, fmt.Errorf("node.data_dir: %w", err)
@@ -181,7 +182,8 @@ func (n *Node) openReplica(ctx context.Context, o *openedParts) error {
 	return n.dir.retryWhileFull(ctx, read)
 }
 
-// openGateway sets the parts of o that work on top of its replica.
+// openGateway creates the gateway on top of o's replica, and what the gateway calls: the transaction runner, the
+// repairer and the status reporter.
 func (n *Node) openGateway(o *openedParts) {
 	o.runner = txn.New(txn.Config{
 		Member:     o.rep.Member,

@@ -164,6 +164,8 @@ func (g *Gathering) fetchLocal(rank int) {
 	g.localReply = &r
 }
 
+// fetchRemote sends the request to another node, which serves it in serveFetch or serveFetchBatch. The reply arrives in
+// g.replies.
 func (g *Gathering) fetchRemote(rank int) {
 	node := g.holders[rank]
 	signed, err := g.peers.proofFor(g.proof, g.req.Path.NS, node)

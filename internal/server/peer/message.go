@@ -53,8 +53,9 @@ const maxSmallResponse = 16 << 10
 
 var errMessage = dsv.Invalid("message", "is not well-formed")
 
-// Proof lets a holder authorize a request by itself, without trusting the gateway. It has the caller, who signs a
-// statement for the holder's store, and the revision of the settings with which the gateway has authorized the request.
+// Proof lets a holder authorize a request by itself, without trusting the gateway. The gateway derives a key from the
+// caller's token, and signs a statement for the holder's store with it, so the holder never sees the token. The proof
+// also has the revision of the settings with which the gateway has authorized the request.
 type Proof struct {
 	Caller   *auth.Signer
 	Verbs    auth.Verb

@@ -252,6 +252,7 @@ func (m *mux) finish(id uint64, req, resp []byte, err error) {
 	clear(req)
 }
 
+// handle passes a request to the pool's Handler, which in a node is Peers.Serve.
 func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	p, from := m.pool, m.remote.id
 	began := m.age()

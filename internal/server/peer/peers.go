@@ -86,6 +86,8 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Prepare is the first phase of a write: it asks one holder to stage its shards. done is called once, with the holder's
 // acknowledgement when the shards are durable there. For this node itself that happens before Prepare returns. Another
 // node may never respond, so done stays in memory until it does, or until the returned AbandonFunc is called.
+//
+// Another node serves the request in servePrepare. Either way it ends in replica.Shards.Prepare.
 func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareRequest, proof Proof, done func(*metapb.Ack, error)) AbandonFunc {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {

@@ -24,7 +24,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	if local == nil {
 		return nil, errSealed
 	}
-	if kind == kindFetch { // only authorizeFetch may wait, and it has a limit of its own
+	if kind == kindFetch { // It needs no timeout: only authorizeFetch may wait, and that has its own limit.
 		return p.serveFetch(ctx, local, from, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
@@ -77,6 +77,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	return nil, dsv.Invalid("kind", "is not one this node knows")
 }
 
+// servePrepare is the holder's end of Peers.Prepare. It authorizes the caller by the proof, has the replica stage the
+// shards, and returns the signed acknowledgement.
 func (p *Peers) servePrepare(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	m, err := decodePrepareRequest(req)
 	defer crypt.Wipe(m.Shards)
@@ -156,6 +158,8 @@ func (p *Peers) readPrepare(ctx context.Context, local *Local, from dsv.NodeID, 
 	return local.Shards.ReadPrepare(b)
 }
 
+// serveFetch is the holder's end of a Gathering. It authorizes the caller by the proof, and returns the replica's
+// response. A request for the bytes of a shard needs the verb read, whichever verbs the proof names.
 func (p *Peers) serveFetch(ctx context.Context, local *Local, from dsv.NodeID, req []byte) (_ []byte, err error) {
 	q, proof, err := decodeFetch(req)
 	if err != nil {

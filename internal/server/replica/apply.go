@@ -24,7 +24,11 @@ import (
 // retriesPerLogLine is how many retries lie between two log lines about a blocked applier.
 const retriesPerLogLine = 60
 
-// applier reads the log, applies its records to the store, and publishes their effects to the other parts.
+// applier reads the log, applies its records to the store, and publishes their effects to the other parts. It is the
+// goroutine around the state machines: meta.Applier and control.Apply decide what a record means.
+//
+// A batch goes from run through applyBatch, applySplitting (halves it if needed), applyWithRetry (waits for disk space)
+// and applyLatched (keeps Prepare out) to applyInStoreTxn, which writes it. publish then wakes those who wait.
 type applier struct {
 	*env
 	db       *Database
@@ -37,9 +41,9 @@ type applier struct {
 	puller   *puller
 
 	fail      func(error)
-	onBarrier func(p dsv.Partition, nonce uint64) // is called inside the transaction
-	onMark    func(context.Context, entry) error  // is called before any later record is applied
-	onConfig  func(meta.Config)                   // may be nil
+	onBarrier func(p dsv.Partition, nonce uint64) // Appender.barrierApplied; is called inside the transaction
+	onMark    func(context.Context, entry) error  // checkpointer.markApplied; runs before any later record is applied
+	onConfig  func(meta.Config)                   // Config.OnConfig; may be nil
 
 	announced uint64                // the epoch that onConfig was last called with
 	blocked   atomic.Pointer[error] // why no record is applied for now, or nil
@@ -59,7 +63,7 @@ type batchEffects struct {
 	confs    map[dsv.Partition]meta.Config
 	records  []commitlog.Record
 	heads    []meta.Head     // after each record
-	joins    []dsv.Partition // where the current stores may have changed
+	joins    []dsv.Partition // where the active stores may have changed
 	newRanks []dsv.Partition // where this node has become a holder or a learner
 	events   []Event
 	fatal    error // stops the replica once the rest is published
@@ -269,8 +273,9 @@ func (a *applier) logClosed(p dsv.Partition, out *batchEffects) bool {
 // epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
 const epochRowSize = 4 + 16
 
-// putEpoch stores the leader epoch and the topic of a partition's newest record. A pulled record keeps the stored
-// topic, because Kafka may not have reported the topic's id yet, or may have a new topic of that name.
+// putLeaderEpoch stores Kafka's leader epoch, which is unrelated to the epoch of a CONFIG, and the topic of a
+// partition's newest record. A pulled record keeps the stored topic, because Kafka may not have reported the topic's id
+// yet, or may have a new topic of that name.
 func (a *applier) putEpoch(tx store.Txn, rec entry) error {
 	key := state.EpochKey(rec.Partition)
 	row := make([]byte, epochRowSize)
@@ -328,7 +333,8 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *batchEffects) error
 	return nil
 }
 
-// applyRecord applies one record of any other partition.
+// applyDataRecord applies one record of the log topic, which has the secrets. The state machine changes the metadata,
+// and this node then changes its own rows to match, in the same store transaction.
 func (a *applier) applyRecord(tx store.Txn, machines *meta.Applier, rec entry, out *batchEffects) error {
 	eff, err := machines.Apply(meta.Input{
 		Partition:  rec.Partition,
@@ -357,7 +363,7 @@ func (a *applier) applyRecord(tx store.Txn, machines *meta.Applier, rec entry, o
 		}
 	}
 	out.heads = append(out.heads, eff.Head)
-	err = state.KeepInTail(tx, rec.Record, eff.Void != "")
+	err = state.KeepInTail(tx, rec.Record, eff.Void != "") // The tail is the store's copy of the newest records.
 	hook.AfterRecord(tx, rec.Record, eff)
 	return err
 }
@@ -430,7 +436,8 @@ func (a *applier) handleJoin(tx store.Txn, rec entry, eff meta.Effects, out *bat
 	return nil
 }
 
-// publish updates the state in memory after the commit, and wakes those who wait.
+// publish updates the state in memory after the store transaction has committed, and wakes those who wait: reads
+// through setHead, and the gateway's writes through the notifier.
 func (a *applier) publish(out *batchEffects) {
 	a.shards.publish(&out.shards)
 	for _, p := range out.newRanks {
@@ -460,7 +467,7 @@ func (a *applier) publish(out *batchEffects) {
 	}
 }
 
-// reloadStores reads the current stores of a partition into memory. It retries if the transaction expires because the
+// reloadStores reads the active stores of a partition into memory. It retries if the transaction expires because the
 // process was paused.
 func (a *applier) reloadStores(p dsv.Partition) error {
 	for {

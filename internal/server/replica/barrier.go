@@ -130,8 +130,9 @@ func (a *Appender) barrierApplied(p dsv.Partition, nonce uint64) {
 	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
 }
 
-// SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A gateway calls it before it
-// writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
+// CatchUpForWrite runs a barrier once after the start, and whenever k other holders are ahead. A gateway calls it
+// before it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is
+// lost.
 func (a *Appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 	if a.ClockSynced(p) {
 		return nil

@@ -8,7 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Database runs store transactions, and turns the errors of the store into those for clients.
+// Database runs store transactions, and turns the errors of the store into those for clients. It wraps any store,
+// whether that is in Badger or in an external database.
 type Database struct {
 	store           store.Store
 	onFailure       func(error) // is called when the disk has failed
@@ -17,7 +18,7 @@ type Database struct {
 
 func newDatabase(st store.Store, onFailure func(error)) *Database {
 	db := &Database{onFailure: onFailure}
-	db.store = indexingStore{st, &db.rotationRecords}
+	db.store = indexingStore{st, &db.rotationRecords} // Every write also updates that index.
 	return db
 }
 

@@ -12,6 +12,9 @@
 // A read calls [Shards.Fetch] at several holders. Besides its shard, each reports what it has applied and what it
 // has staged, from which the gateway can tell whether it has missed a write.
 //
+// A store has an id, which is its public signing key, and gets a new one if it may have lost data. A JOIN record makes
+// it the "active" store of its node. Only the acknowledgements and the confirming responses of active stores count.
+//
 // Start reading at [New], [Replica.Start] and [Replica.ReadLog]. Then follow a write through prepare.go, apply.go and
 // decide.go, and a read through fetch.go. Package state lists the rows of the store.
 //
@@ -40,7 +43,7 @@
 //	applier        reads the log and applies it (feed.go, apply.go)
 //	puller         gets records from peers while Kafka delivers none (pull.go, tally.go)
 //	scrubber       compares the stored shards with the versions
-//	joiner         makes this store the current one of its node
+//	joiner         makes this store the active one of its node
 //	holderTracker  learns when enough peers have applied a holder change
 //	checkpointer   writes checkpoints into the log, and trims it
 //	upkeep         removes what has expired, and finishes membership changes

@@ -22,10 +22,11 @@ type FetchRequest struct {
 	Version uint64
 	// Probe asks only for the state of the shard, and not for its bytes.
 	Probe bool
-	// Local means that only the shard matters, because the requester knows the version already or may return an older
-	// one. Then even a store that has not joined responds.
+	// ShardOnly means that the requester needs no evidence of the newest state, because it knows the version already or
+	// may return an older one. Then even a store that has not joined responds.
 	Local bool
-	// Next means that the requester has applied all records before this offset.
+	// Next is the first offset that the requester has not applied. A holder that has not applied it either need not
+	// look the secret up.
 	Next int64
 	// Mounts narrows a request about a namespace to the mounts that begin with it, so that no write of a secret delays
 	// the read.
@@ -34,7 +35,7 @@ type FetchRequest struct {
 	Describe bool
 	// EndToEnd has the same meaning as in PrepareRequest.
 	EndToEnd bool
-	// Batch, in a local request about a namespace, asks for several shards of that namespace.
+	// Batch, in a ShardOnly request about a namespace, asks for several shards of that namespace.
 	Batch []state.ShardRef
 	// Caller is the client on whose behalf another node asks, as this holder has authenticated it from the proof. It is
 	// nil in this node's own requests, for which the gateway has already authorized access to rotation records.
@@ -50,9 +51,9 @@ const MaxStaged = 256
 // FetchResponse is a holder's response to a FetchRequest. All of it reflects a time after the request arrived.
 type FetchResponse struct {
 	Store dsv.StoreID
-	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
-	// none. For a namespace, and if the holder has applied nothing from Next on, it is the offset of the newest
-	// applied record.
+	// Decided is an offset up to which the requester must apply the log, to know all that this holder has applied about
+	// the secret. It is the offset of the secret's newest change, or -1 if there is none. For a namespace, and if the
+	// holder has applied nothing from Next on, it is the offset of the newest applied record.
 	Decided int64
 	// HoldersChangedAt is the offset of the newest holder change that the holder has applied, or 0.
 	HoldersChangedAt int64
@@ -75,8 +76,8 @@ func (a *FetchResponse) Wipe() {
 	clear(a.Batch)
 }
 
-// Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but local requests, because it may
-// have lost what this node acknowledged before.
+// Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but ShardOnly requests, because it
+// may have lost what this node acknowledged before.
 //
 // The caller must have authorized the request.
 func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
@@ -92,6 +93,8 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 		return FetchResponse{}, ErrNotJoined
 	}
 	holdersChangedAt := s.parts.Head(p).HoldersChangedAt
+	// The staged transactions are read before the snapshot, so one that is decided meanwhile shows in at least one of
+	// the two.
 	a := s.Undecided(q)
 	a.HoldersChangedAt = holdersChangedAt
 	a.Decided = -1
@@ -112,7 +115,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 		a.State, a.Shard, err = s.serveShard(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
 		return err
 	})
-	if err := s.checkFetcher(q); err != nil {
+	if err := s.checkFetcher(q); err != nil { // This must come after the snapshot.
 		a.Wipe()
 		return FetchResponse{}, err
 	}

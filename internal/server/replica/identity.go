@@ -192,7 +192,7 @@ func (id *StoreIdentity) isOwn(other dsv.StoreID) bool {
 	return other == id.keys.ID || id.isFormer(other)
 }
 
-// loadStores reads the current stores of a partition into memory.
+// loadStores reads the active stores of a partition into memory.
 func (id *StoreIdentity) loadStores(tx store.Txn, p dsv.Partition) error {
 	stores, err := meta.Stores(tx, p)
 	if err != nil {
@@ -230,7 +230,7 @@ func (id *StoreIdentity) Hello(binding []byte) *wire.Hello {
 	return hello
 }
 
-// Admit returns an error unless all proofs of a node are genuine, and one of them is for its current store, as far
+// Admit returns an error unless all proofs of a node are genuine, and one of them is for its active store, as far
 // as this node has read the log.
 func (id *StoreIdentity) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error {
 	// The cheap test comes first, because the pool asks again a hundred times a second while it is denied.
@@ -249,7 +249,7 @@ func (id *StoreIdentity) Admit(node dsv.NodeID, binding []byte, proofs []*wire.S
 	return nil
 }
 
-// isCurrentOf reports whether claimed is the current store of a node in some partition that has the node's newest
+// isCurrentOf reports whether claimed is the active store of a node in some partition that has the node's newest
 // member key. A partition that has stopped does not learn of a new key.
 func (id *StoreIdentity) isCurrentOf(node dsv.NodeID, claimed []byte) bool {
 	var storeID dsv.StoreID

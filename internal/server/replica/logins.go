@@ -19,7 +19,7 @@ func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
 	return proof.Sign(id.keys.Sign, proof.Renewal, id.clusterID, renewal)
 }
 
-// SettledStores returns the store of each member that has the same current store in all partitions. Partitions that
+// SettledStores returns the store of each member that has the same active store in all partitions. Partitions that
 // have stopped learn of no new store, and are left out unless all have stopped.
 func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 	running := slices.DeleteFunc(slices.Clone(ps.data), (*partitionState).stopped)

@@ -31,7 +31,7 @@ var (
 type partitionState struct {
 	id       dsv.Partition
 	conf     atomic.Pointer[meta.Config]               // nil before the first CONFIG
-	stores   atomic.Pointer[map[dsv.NodeID]meta.Store] // the current store of each node; nil in the control topic
+	stores   atomic.Pointer[map[dsv.NodeID]meta.Store] // the active store of each node; nil in the control topic
 	stop     atomic.Pointer[state.Stop]                // nil while the partition runs
 	caughtUp atomic.Bool                               // it is applied up to the end that the log had at the start
 	newRank  atomic.Bool                               // this node got a rank, and does not know yet which shards it lacks

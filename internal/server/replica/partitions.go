@@ -243,12 +243,12 @@ func (ps *Partitions) Rank(ns dsv.Namespace) (int, error) {
 	return rank, nil
 }
 
-// StoreOf returns the current store of a node in a partition. Its ID is zero if the node has none.
+// StoreOf returns the active store of a node in a partition. Its ID is zero if the node has none.
 func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
 	return (*ps.get(p).stores.Load())[n]
 }
 
-// IsCurrentStore reports whether id is the current store of a node in a partition. Only the acknowledgements and
+// IsCurrentStore reports whether id is the active store of a node in a partition. Only the acknowledgements and
 // answers of that store count.
 func (ps *Partitions) IsCurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
 	s, joined := (*ps.get(p).stores.Load())[n]

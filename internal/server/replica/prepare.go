@@ -98,8 +98,8 @@ func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, er
 	s.signer.begin()
 	durable, err := s.checkAndStore(ctx, q)
 	if durable {
-		// The wait comes after the write: reads must see the staged transaction before this store applies another
-		// holder change.
+		// This waits only while a holder change is unconfirmed. It comes after the write: reads must see the staged
+		// transaction before this store applies another holder change.
 		err = s.holders.await(ctx, q.Tx.Partition)
 	}
 	if durable && hook.FailPoint(hook.BeforeSignature) {
@@ -132,6 +132,8 @@ type checkedPrepare struct {
 	skipped error // why storePrepares has not written the rows
 }
 
+// checkAndStore stages a request, and reports whether its rows are on the disk. It returns false without an error if
+// the transaction has committed already, and so needs no acknowledgement.
 func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
 	st, err := s.checkPrepare(ctx, q, nil)
 	if err != nil {
@@ -158,7 +160,7 @@ func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*c
 		return nil, ErrNotGateway
 	}
 	p := q.Tx.Partition
-	// A holder need not apply the log to store a shard, so the write gate would refuse too much.
+	// A holder need not apply the log to store a shard, so CanWrite would refuse too much.
 	if err := s.health.CanRead(p); err != nil {
 		return nil, err
 	}

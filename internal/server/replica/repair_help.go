@@ -156,7 +156,7 @@ func (s *Shards) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardSta
 	return found, b, err
 }
 
-// secretWith returns a secret that only this store and the current store of another node know.
+// secretWith returns a secret that only this store and the active store of another node know.
 func (id *StoreIdentity) secretWith(p dsv.Partition, n dsv.NodeID) ([]byte, error) {
 	mask := id.parts.StoreOf(p, n).Mask
 	public, err := ecdh.X25519().NewPublicKey(mask[:])

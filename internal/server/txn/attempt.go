@@ -27,10 +27,10 @@ type attempt struct {
 	r           *Runner
 	req         *Request
 	tx          dsv.TxID
-	preimage    []byte        // the secret from which tx is derived; nobody may see it before the COMMIT
+	preimage    []byte        // secret until the COMMIT, so that nobody else can commit under this id; see dsv.TxIDOf
 	prepare     *meta.Prepare // what the holders and the log get
 	holders     []dsv.NodeID
-	learners    []dsv.NodeID // by rank; their acknowledgements do not count
+	learners    []dsv.NodeID // the node that will replace each holder, or ""; their acknowledgements do not count
 	writeQuorum int
 	shards      [][][]byte         // by operation and rank
 	abandons    []peer.AbandonFunc // one for each PREPARE that was sent to another node
@@ -78,6 +78,8 @@ const (
 	probeFailed
 )
 
+// run sends the PREPAREs, alone or in a group, and then waits for the outcome. It subscribes first, so that it misses
+// no event: this node's applier sends one for each COMMIT of the transaction, from replica's applier.publish.
 func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 	events, stop := a.r.notifier.Subscribe(a.tx)
 	defer stop()
@@ -278,6 +280,8 @@ func (a *attempt) commitIfReady() error {
 		return nil
 	}
 	a.phases.enter(phaseCommit)
+	// Kafka's response is not awaited, since it cannot tell the outcome. Either the applier delivers the COMMIT's event
+	// to awaitOutcome, or the attempt ends with an unknown outcome.
 	err := a.r.appender.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.buildCommit()}}, nil)
 	if err != nil && !a.commitSent() {
 		return replica.LogError(err)

@@ -13,6 +13,11 @@
 // After that, the outcome is either what the log says or unknown for now (outcome.go). To keep unknown outcomes rare,
 // the gateway first probes the log with a BARRIER, unless the log is known to be healthy (prober.go).
 //
+// A COMMIT can also be "void": every node ignores it, for example because it came too late, and it decides nothing.
+//
+// A transaction in this package is a write of the cluster, with a [dsv.TxID]. A store.Txn is something else: a
+// transaction of one node's store.
+//
 // Transactions that wait at the same gateway share their messages and log records: queue.go forms such groups, and
 // group.go runs them.
 package txn

@@ -25,6 +25,8 @@ var errResendAlone = errors.New("txn: the stage has to be sent alone")
 // group runs the first steps of several attempts together: it sends one message to each holder, and one log record to
 // each partition. It decides no outcome. A member is released once its COMMIT is sent to the log, or as soon as
 // anything else happens to it. It then continues on its own goroutine from the step that it has reached.
+//
+// In this file, the members are those attempts, and not nodes.
 type group struct {
 	r    *Runner
 	wake chan struct{} // is signaled when a reply has arrived

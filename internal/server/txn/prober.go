@@ -11,6 +11,9 @@ import (
 
 // prober appends the BARRIERs that show whether the log accepts records. Writes share the BARRIER that is in flight in
 // their partition: a broker gets one request at a time, so a second BARRIER would delay their COMMITs.
+//
+// A probe ends with Kafka's acknowledgement. Unlike replica.Appender.Barrier, it does not wait until the BARRIER is
+// applied.
 type prober struct {
 	log      *commitlog.Log
 	appender *replica.Appender

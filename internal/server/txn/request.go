@@ -18,7 +18,8 @@ type Request struct {
 	withdraw func() // nil unless a group waits for the request; see Runner.Announce
 }
 
-// Result is the outcome of a transaction that has committed, or that repeats an earlier one.
+// Result is the outcome of a transaction that has committed, or whose idempotency key an earlier one has. For any other
+// rejection, Run returns an error.
 type Result struct {
 	Tx       dsv.TxID      // of this attempt
 	Status   meta.TxStatus // its DuplicateOf is the earlier transaction with this idempotency key

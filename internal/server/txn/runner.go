@@ -95,6 +95,9 @@ var errLocked = fmt.Errorf("%w, which lock it", errStaleLimits)
 // Run runs one transaction until it is decided or ctx ends. Errors are *dsv.Error. After
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
+//
+// An attempt that fails with errRetry is repeated once, after this node has caught up with the log. A destroy or purge
+// that a later version has overtaken is repeated as often as that happens.
 func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 	for try := 0; ; try++ {
 		res, err := r.runAttempt(ctx, req)
@@ -154,6 +157,8 @@ func (r *Runner) Admit(req *Request) error {
 	return nil
 }
 
+// quorumError returns the error of a write that too few holders have stored. silent names those that have refused or
+// not answered. If cause is a full disk, an overload or a denial, the caller gets that kind of error.
 func quorumError(have, need int, silent []string, cause error) error {
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeWriteQuorum, Phase: dsv.PhaseWriting,
 		Detail: "too few nodes have stored the write; nothing took effect", Have: have, Need: need,
@@ -167,6 +172,8 @@ func quorumError(have, need int, silent []string, cause error) error {
 	return e
 }
 
+// runAttempt tries a transaction once, under a new id. The id has the start time by the partition's clock E, and the
+// COMMIT must be in the log within meta.MaxSkew of that.
 func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err error) {
 	if err := r.Admit(req); err != nil {
 		return Result{}, err

@@ -89,7 +89,8 @@ func (c call) list() error {
 	return c.replyWithPosition(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 
-// isLocal reports whether a read is answered from this node's own state.
+// isLocal reports whether a read takes the version from this node's own state, which may be stale. The shards of the
+// value still come from the holders.
 func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
 
 // setVersionHeaders puts a version's metadata into headers, for a response without a JSON body.

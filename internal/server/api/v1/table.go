@@ -170,7 +170,7 @@ func (Protocol) Routes() []api.Route {
 	}
 }
 
-// writeRoute returns the route of one operation on one secret, which answers with the status success.
+// writeRoute returns the route of one operation on one secret, which answers a success with the given HTTP status.
 func writeRoute(method, pattern string, kind dsv.OpKind, success int) api.Route {
 	return api.Route{
 		Method:  method,

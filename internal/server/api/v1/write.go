@@ -55,7 +55,8 @@ func (c call) put() error {
 	return err
 }
 
-// write does one operation on the secret of the path, and answers with the status success.
+// write does one operation on the secret of the path, through gateway.Secrets.Write. If that succeeds, it answers with
+// the given HTTP status.
 func (c call) write(kind dsv.OpKind, success int) error {
 	m, err := c.writeMeta()
 	if err != nil {
