@@ -100,7 +100,7 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 		return nil, err
 	}
 	// The holders would stage a write that is void at the active level, and it would get no verdict until it expires.
-	if err := request.CheckLevel(meta.ReadPrepare(prepare), a.cluster.Level); err != nil {
+	if err := request.CheckLevel(meta.DecodePrepare(prepare), a.cluster.Level); err != nil {
 		return nil, err
 	}
 	a.prepareBody = prepare

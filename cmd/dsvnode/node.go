@@ -22,7 +22,7 @@ func serveCommand(h hangups) *cobra.Command {
 			"opened its store and joined the log. On its first start it makes that key, as `dsvnode bootstrap` does.\n" +
 			"Variables DSV_* override the file (docs/reference/configuration.md).",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error {
+	}, func(cmd *cobra.Command, file string, cfg config.Config, env node.Environment) error {
 		if check {
 			for _, warning := range cfg.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "dsvnode: warning:", warning)
@@ -30,10 +30,10 @@ func serveCommand(h hangups) *cobra.Command {
 			fmt.Fprintln(cmd.OutOrStdout(), "the configuration is good")
 			return nil
 		}
-		world.Hangups = h
-		world.UnpatchedBadger = !node.Badger().Patched
-		world.Config = func() (config.Config, error) { return config.Load(file, os.LookupEnv) }
-		return node.Serve(cmd.Context(), cfg, world)
+		env.Hangups = h
+		env.UnpatchedBadger = !node.Badger().Patched
+		env.Config = func() (config.Config, error) { return config.Load(file, os.LookupEnv) }
+		return node.Serve(cmd.Context(), cfg, env)
 	})
 	c.Flags().BoolVar(&check, "check", false, "check the configuration, print every fault, and exit")
 	return c
@@ -48,14 +48,14 @@ func bootstrapCommand() *cobra.Command {
 			"Exit code 2 means that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
 			"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES (5 attempts within it) set how long it tries.",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, _ string, cfg config.Config, world node.Environment) error {
-		return node.Bootstrap(cmd.Context(), cfg, world)
+	}, func(cmd *cobra.Command, _ string, cfg config.Config, env node.Environment) error {
+		return node.Bootstrap(cmd.Context(), cfg, env)
 	})
 }
 
 // withNodeConfig adds the flag --config to c, and makes run its body. run gets the node's configuration, loaded from
 // that file and the environment.
-func withNodeConfig(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.Environment) error) *cobra.Command {
+func withNodeConfig(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, env node.Environment) error) *cobra.Command {
 	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
 	_ = c.MarkFlagRequired("config")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {

@@ -32,8 +32,8 @@ func TokenKey(m *metapb.Token) []byte {
 // nodes below EndToEndLevel read it that way.
 func isEndToEnd(m *metapb.Token) bool { return len(m.GetKey()) == 0 && len(m.GetEndToEndKey()) > 0 }
 
-// AllowGateway refuses an end-to-end caller, for whom no node may act as a gateway.
-func (c *Caller) AllowGateway() error {
+// AllowViaGateway refuses an end-to-end caller, for whom no node may act as a gateway.
+func (c *Caller) AllowViaGateway() error {
 	if !c.EndToEnd {
 		return nil
 	}

@@ -33,13 +33,13 @@ const (
 // request, and one batch in each partition, which costs the broker one sync of its disk.
 type producer struct {
 	cl           *kgo.Client
-	first        int64  // as Log.FirstOffset
+	firstOffset  int64  // as Log.FirstOffset
 	requestCheck func() // called when producing a record has failed
 
 	mu      sync.Mutex
 	pending list.List // of *pendingRecord, in the order of Append
 	size    int       // their bytes
-	sent    int       // how many of them were flushed
+	flushed int       // how many of them were flushed
 	lastAck time.Time
 
 	refused         int // records that the broker has refused since lastAck
@@ -108,21 +108,21 @@ func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error))
 		if err != nil {
 			p.requestCheck()
 		}
-		p.complete(at, p.first+r.Offset, err)
+		p.complete(at, p.firstOffset+r.Offset, err)
 	})
-	p.unlock(p.sent < lingerThreshold)
+	p.unlockAndFlushIf(p.flushed < lingerThreshold)
 	return nil
 }
 
-// unlock releases p.mu. With flush, it also ends the lingering of all pending records.
-func (p *producer) unlock(flush bool) {
+// unlockAndFlushIf releases p.mu. With flush, it also ends the lingering of all pending records.
+func (p *producer) unlockAndFlushIf(flush bool) {
 	if !flush {
 		p.mu.Unlock()
 		return
 	}
 	for at := p.pending.Back(); at != nil && !at.Value.(*pendingRecord).flushed; at = at.Prev() { // records that were flushed earlier are at the front
 		at.Value.(*pendingRecord).flushed = true
-		p.sent++
+		p.flushed++
 	}
 	p.mu.Unlock()
 	_ = p.cl.Flush(sleep.Canceled) // with a context that is done, Flush starts sending but does not wait
@@ -134,7 +134,7 @@ func (p *producer) complete(at *list.Element, offset int64, err error) {
 	w := p.pending.Remove(at).(*pendingRecord)
 	p.size -= w.size
 	if w.flushed {
-		p.sent--
+		p.flushed--
 	}
 	if err == nil {
 		p.acked++
@@ -142,7 +142,7 @@ func (p *producer) complete(at *list.Element, offset int64, err error) {
 	} else if !errors.Is(err, kerr.MessageTooLarge) {
 		p.lastRefusal, p.refused = time.Now(), p.refused+1
 	}
-	p.unlock(p.sent == 0 && p.pending.Len() > 0)
+	p.unlockAndFlushIf(p.flushed == 0 && p.pending.Len() > 0)
 	if w.done != nil {
 		w.done(offset, appendError(err))
 	}

@@ -75,7 +75,7 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
-	l.producer = producer{cl: l.cl, first: l.FirstOffset(), requestCheck: l.health.requestCheck}
+	l.producer = producer{cl: l.cl, firstOffset: l.FirstOffset(), requestCheck: l.health.requestCheck}
 	l.consumer = consumer{
 		suspects:    map[dsv.Partition]string{},
 		diverged:    map[dsv.Partition]bool{},

@@ -38,7 +38,7 @@ type Input struct {
 	Offset     int64
 	AppendTime int64          // set by the broker, µs
 	Record     *metapb.Record // nil if the record cannot be decoded, which makes it void
-	Commits    []*Commit      // what ReadCommits returns, if it was called already
+	Commits    []*Commit      // what DecodeCommits returns, if it was called already
 }
 
 // Effects describes what applying a record did. The caller owns the slices.

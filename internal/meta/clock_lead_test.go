@@ -53,7 +53,7 @@ func TestWhatAClockJumpAffects(t *testing.T) {
 		if c.change != nil {
 			c.change(msg)
 		}
-		p, logTime := ReadPrepare(must(proto.Marshal(msg))(t)), w.head().T
+		p, logTime := DecodePrepare(must(proto.Marshal(msg))(t)), w.head().T
 		if void := p.Void(w.cfg); void != "" {
 			t.Fatalf("%s is void: %s", name, void)
 		}

@@ -77,10 +77,10 @@ func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
 	return r, ok
 }
 
-// ReadCommit decodes and verifies a COMMIT. signed must be Root.Signed, or a cache of it, which helps because many
+// DecodeCommit decodes and verifies a COMMIT. signed must be Root.Signed, or a cache of it, which helps because many
 // acknowledgements share one root. It is called at most n times, once for each rank.
-func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
-	out := &Commit{Prepare: ReadPrepare(c.GetPrepare()), preimage: c.GetPreimage()}
+func DecodeCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
+	out := &Commit{Prepare: DecodePrepare(c.GetPrepare()), preimage: c.GetPreimage()}
 	for i, a := range c.GetAcks() {
 		if i > 0 && a.GetHolder() <= c.GetAcks()[i-1].GetHolder() || a.GetHolder() >= maxMembers {
 			out.void = cmp.Or(out.void, VoidMalformed)
@@ -112,54 +112,54 @@ func (m *machine) commit(conf *Config, c *Commit) error {
 	if reason != "" {
 		return m.void(reason)
 	}
-	out := &metapb.TxRow{}
-	states, err := m.decide(t, out)
+	outcome := &metapb.TxRow{}
+	states, err := m.decide(t, outcome)
 	if err != nil {
 		return err
 	}
-	return m.finish(t, out, states)
+	return m.finish(t, outcome, states)
 }
 
 // decide commits or rejects a transaction, and writes the outcome to out.
-func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) {
-	if done, err := m.rejectIfDuplicate(t, out); err != nil || done {
+func (m *machine) decide(t *transaction, outcome *metapb.TxRow) ([]*opState, error) {
+	if done, err := m.rejectIfDuplicate(t, outcome); err != nil || done {
 		return nil, err
 	}
 	switch t.Msg.GetOps()[0].GetKind() {
 	case metapb.OpKind_SET_LIMITS:
-		return m.setLimits(t, out)
+		return m.setLimits(t, outcome)
 	case metapb.OpKind_SET_MOUNT:
-		return m.setMount(t, out)
+		return m.setMount(t, outcome)
 	}
 	states, code, failed, err := m.preconditions(t)
 	if err != nil || code != "" {
-		reject(out, code, failed)
+		reject(outcome, code, failed)
 		return nil, err
 	}
-	return states, m.change(t, states, out)
+	return states, m.change(t, states, outcome)
 }
 
 // admit returns the transaction of a COMMIT, or the reason why the COMMIT is void. E and the epoch only rise, so a
 // transaction that is too late for either can never commit. One with too few acknowledgements can still commit, in a
 // later COMMIT that has more.
-func (m *machine) admit(conf *Config, p *Commit) (_ *transaction, void string, err error) {
-	switch void = p.Void(*conf); {
+func (m *machine) admit(conf *Config, c *Commit) (_ *transaction, void string, err error) {
+	switch void = c.Void(*conf); {
 	case void != "":
 		return nil, void, nil
-	case p.Tx.Partition != m.p:
+	case c.Tx.Partition != m.p:
 		return nil, VoidPartition, nil
-	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetGateway()), p.preimage) != p.Tx:
+	case len(c.preimage) != preimageSize || dsv.TxIDOf(m.p, c.Tx.T0, dsv.NodeID(c.Msg.GetGateway()), c.preimage) != c.Tx:
 		return nil, VoidPreimage, nil
-	case p.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
+	case c.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
 		return nil, VoidEpoch, nil
-	case m.head.GetEUs() > p.Tx.T0+MaxSkew:
+	case m.head.GetEUs() > c.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil
 	}
-	if old, err := store.Value(m.tx, txKey(p.Tx)); err != nil || old != nil {
+	if old, err := store.Value(m.tx, txKey(c.Tx)); err != nil || old != nil {
 		return nil, VoidSeen, err
 	}
-	t := &transaction{Prepare: p.Prepare, config: conf}
-	t.acked, err = m.countAcks(conf.Holders[m.p], p.acks)
+	t := &transaction{Prepare: c.Prepare, config: conf}
+	t.acked, err = m.countAcks(conf.Holders[m.p], c.acks)
 	if len(t.acked) < conf.Q.W {
 		return nil, VoidAcks, err
 	}
@@ -203,7 +203,7 @@ func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
 
 // countAcks returns the ranks of the holders that have acknowledged with their active store. A retired store has no id,
-// and so matches nothing: ReadCommit drops acknowledgements without an id.
+// and so matches nothing: DecodeCommit drops acknowledgements without an id.
 func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {
 	if m.stores == nil {
 		row, _, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
@@ -250,21 +250,21 @@ type DecidedOp struct {
 }
 
 // finish stores the outcome of the transaction, also under its idempotency key, and reports the decision in m.eff.
-func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (err error) {
+func (m *machine) finish(t *transaction, outcome *metapb.TxRow, states []*opState) (err error) {
 	p, key := t.Msg, txKey(t.Tx)
-	out.DecidedOffset = m.in.Offset
-	out.Namespace, out.Caller = p.GetNamespace(), p.GetCaller()
-	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 && out.GetCode() != string(CodeOvertaken) { // a rejection is stored too, since an earlier attempt may still be in flight
-		out.IdempotencyKey, out.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
-		if err := m.putIdempotencyKey(t.Tx, out); err != nil {
+	outcome.DecidedOffset = m.in.Offset
+	outcome.Namespace, outcome.Caller = p.GetNamespace(), p.GetCaller()
+	if p.GetIdempotencyKey() != "" && len(outcome.GetDuplicateOf()) == 0 && outcome.GetCode() != string(CodeOvertaken) { // a rejection is stored too, since an earlier attempt may still be in flight
+		outcome.IdempotencyKey, outcome.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
+		if err := m.putIdempotencyKey(t.Tx, outcome); err != nil {
 			return err
 		}
 	}
-	if err := m.put(key, nil, out); err != nil {
+	if err := m.put(key, nil, outcome); err != nil {
 		return err
 	}
 	d := &Decision{Prepare: t.Prepare, Config: t.config, Ops: make([]DecidedOp, len(t.Keys))}
-	if d.Status, err = statusOf(key, out); err != nil {
+	if d.Status, err = statusOf(key, outcome); err != nil {
 		return err
 	}
 	for i, op := range p.GetOps() {
@@ -272,12 +272,12 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 		o.Path, o.Kind = t.Path(i), op.GetKind()
 		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
 		if d.Status.State == TxCommitted {
-			o.Version, o.DestroyedSets, o.DestroyedAfter = out.GetResults()[i].GetVersion(), states[i].destroyedSets, states[i].destroyedAfter
+			o.Version, o.DestroyedSets, o.DestroyedAfter = outcome.GetResults()[i].GetVersion(), states[i].destroyedSets, states[i].destroyedAfter
 			o.DestroyedThrough = states[i].destroyedThrough
 			o.RangeDestroyed = o.DestroyedThrough > 0
 			o.HasTrimmed = states[i].secret.row.GetTrimmedTo() > 0
 			o.MovedOffset = states[i].secret.row.GetMovedOffset()
-			o.PurgedTo = out.GetResults()[i].GetPurgedTo()
+			o.PurgedTo = outcome.GetResults()[i].GetPurgedTo()
 		}
 	}
 	m.eff.Decided = d

@@ -78,11 +78,11 @@ func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 	return &metapb.Commit{Prepare: c.GetPrepare(), Preimage: c.GetPreimage(), Acks: acks}
 }
 
-// ReadCommits reads the COMMITs of a record as ReadCommit does. A malformed GROUP has none. read must be
-// ReadPrepare, or a cache of it.
-func ReadCommits(rec *metapb.Record, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
+// DecodeCommits reads the COMMITs of a record as DecodeCommit does. A malformed GROUP has none. read must be
+// DecodePrepare, or a cache of it.
+func DecodeCommits(rec *metapb.Record, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if body, ok := rec.GetBody().(*metapb.Record_Commit); ok {
-		return []*Commit{ReadCommit(body.Commit, n, signed)}
+		return []*Commit{DecodeCommit(body.Commit, n, signed)}
 	}
 	return readGroup(rec.GetGroup(), n, signed, read)
 }
@@ -99,7 +99,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]b
 	for i, c := range group.GetCommits() {
 		commit := &Commit{preimage: c.GetPreimage()}
 		if i == 0 {
-			commit = ReadCommit(expand(group, c), n, signed)
+			commit = DecodeCommit(expand(group, c), n, signed)
 		} else {
 			commit.Prepare = read(c.GetPrepare())
 			commit.acks = commits[0].acks
@@ -122,7 +122,7 @@ func (m *machine) commitsOfRecord(conf Config) []*Commit {
 	if m.in.Commits != nil {
 		return m.in.Commits
 	}
-	return ReadCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) }, ReadPrepare)
+	return DecodeCommits(m.in.Record, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) }, DecodePrepare)
 }
 
 // group applies the COMMITs of a GROUP in order. The record is void if all of them are, or if one could never count.
@@ -155,7 +155,7 @@ type CommitResult struct {
 	Decided *Decision // nil if it had none
 }
 
-// ResultOf returns the effect of one of the record's COMMITs, by its index in ReadCommits.
+// ResultOf returns the effect of one of the record's COMMITs, by its index in DecodeCommits.
 func (e *Effects) ResultOf(i int) CommitResult {
 	if i < len(e.Grouped) {
 		return e.Grouped[i]

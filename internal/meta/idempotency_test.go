@@ -274,7 +274,7 @@ func TestGCDoesNotWalkOverWhatIsRemoved(t *testing.T) {
 			w.off++
 			w.write(func(tx store.Txn) {
 				c := w.commitOf(id)
-				in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(c), Commits: ReadCommits(record(c), maxMembers, func(Root) bool { return true }, ReadPrepare)}
+				in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(c), Commits: DecodeCommits(record(c), maxMembers, func(Root) bool { return true }, DecodePrepare)}
 				if eff := must(Apply(walked{tx, &removed, &over}, in))(t); eff.Void != "" {
 					t.Fatal(eff.Void)
 				}

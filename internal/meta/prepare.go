@@ -39,8 +39,8 @@ type Prepare struct {
 	void   string
 }
 
-// ReadPrepare decodes a PREPARE. Call Void to learn whether it is valid. The caller must not change b afterwards.
-func ReadPrepare(b []byte) *Prepare {
+// DecodePrepare decodes a PREPARE. Call Void to learn whether it is valid. The caller must not change b afterwards.
+func DecodePrepare(b []byte) *Prepare {
 	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare), void: VoidMalformed}
 	if !unmarshalKnown(b, p.Msg) {
 		return p

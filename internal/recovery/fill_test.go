@@ -39,7 +39,7 @@ func TestLateShardsNeedARightToWrite(t *testing.T) {
 		for i, n := range c.Nodes {
 			q := late.PrepareRequest(i)
 			q.Shards[0] = made.Shard(0, n.Rank(path.NS))
-			liar.Peers.Prepare(ctx, n.ID, q, peer.Proof{Caller: c.Signer(token)}, func(*metapb.Ack, error) {})
+			liar.Peers.Prepare(ctx, n.ID, q, peer.Proof{Signer: c.Signer(token)}, func(*metapb.Ack, error) {})
 		}
 		time.Sleep(time.Second)
 		if f, err := c.Nodes[0].Gateway.Secrets.Get(ctx, c.Nodes[0].Session(), path, dsv.ReadOptions{}); err == nil {

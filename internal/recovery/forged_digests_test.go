@@ -122,7 +122,7 @@ func TestRepairForgesNoValue(t *testing.T) {
 			if f, err := n.Gateway.Secrets.Get(ctx, n.Session(), path, dsv.ReadOptions{}); err == nil {
 				t.Fatalf("%s reads %q", n.ID, f.Value.Reveal())
 			}
-			a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path, Set: h.Set(0), Version: 1, Local: true})
+			a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path, Set: h.Set(0), Version: 1, ShardOnly: true})
 			if c.Must(err); !slices.Equal(a.Shard, h.Shard(0, n.Rank(path.NS))) {
 				t.Errorf("%s has another shard than it has acknowledged", n.ID)
 			}

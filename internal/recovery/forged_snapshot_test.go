@@ -168,7 +168,7 @@ func storeOfAnother(t *testing.T, late int) {
 			v, _, err = meta.Newest(tx, 0, target)
 			return err
 		})
-		own, err := liar.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Version: v.Number, Local: true})
+		own, err := liar.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: target, Set: v.ShareSet, Version: v.Number, ShardOnly: true})
 		c.Must(err)
 		shards := map[int][]byte{4: own.Shard}
 		for i, n := range c.Nodes[:2] {

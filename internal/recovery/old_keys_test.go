@@ -36,7 +36,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 	for range 500 {
 		for _, rank := range []int{0, 3, 4} {
 			n := c.Nodes[rank]
-			has, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Local: true})
+			has, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, ShardOnly: true})
 			c.Must(err)
 			if n == liar {
 				shards[rank] = has.Shard

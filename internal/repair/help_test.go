@@ -82,7 +82,7 @@ func shards(c *core.Cluster, key string, version uint64) (out [][]byte) {
 	for _, h := range c.Config().HoldersOf(path(key).NS) {
 		for _, n := range c.Nodes {
 			if n.ID == h && n.Rep != nil {
-				a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path(key), Set: v.ShareSet, Local: true})
+				a, err := n.Rep.Shards.Fetch(ctx, replica.FetchRequest{Path: path(key), Set: v.ShareSet, ShardOnly: true})
 				c.Must(err)
 				out = append(out, a.Shard)
 			}

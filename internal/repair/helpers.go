@@ -39,7 +39,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (re
 	defer cancel()
 	jobs := lists.Map(missing, func(m state.MissingShard) *job { return &job{MissingShard: m} })
 	p := missing[0].Set.Tx.Partition
-	for conf := r.parts.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
+	for conf := r.partitions.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many jobs fit into one request
 		for size := 0; n < len(jobs) && size <= replica.MaxRepairBytes>>r.sizeShift.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.member.Quorum.K)
@@ -55,7 +55,7 @@ func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (re
 // is an index into holders, which lists the n holders by rank and then their learners. The learners are included
 // because one of them may have the k-th shard.
 func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (repaired int) {
-	rank, err := r.parts.Rank(jobs[0].Path.NS)
+	rank, err := r.partitions.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
 	}
@@ -63,7 +63,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	q, unreachable, wait := r.member.Quorum, false, unrepairableBackoff // unreachable: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
-		store := r.parts.StoreOf(p, h)
+		store := r.partitions.StoreOf(p, h)
 		joined := store.ID != dsv.StoreID{}
 		switch _, isDeprioritized := r.deprioritized.Load(h); {
 		case h == "" || h == r.member.Node:
@@ -167,7 +167,7 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 func (r *Repairer) tryHelpers(ctx context.Context, holders []dsv.NodeID, rank int, choice []int, jobs []*job) (left []*job) {
 	q := replica.RepairRequest{Rank: rank, Stores: map[int]dsv.StoreID{}}
 	for _, helper := range choice {
-		q.Stores[helper%r.member.Quorum.N] = r.parts.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
+		q.Stores[helper%r.member.Quorum.N] = r.partitions.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
 	for _, j := range jobs {
 		if q.Missing = append(q.Missing, j.ShardRef); len(j.failedChoices) > 0 {

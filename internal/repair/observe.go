@@ -91,10 +91,10 @@ func (r *Repairer) enqueue(results []ReadResult) (shortages []shortage) {
 // reachable holders that did not show a good shard, and otherwise only those of them that are repairing.
 func (r *Repairer) holdersToRepair(result ReadResult, repairing []dsv.NodeID) (targets []dsv.NodeID, good int) {
 	v := result.Version
-	if !v.Live() || r.parts.Age(r.parts.PartitionOf(v.Path.NS), v.ShareSetE) < lateShardGrace {
+	if !v.Live() || r.partitions.Age(r.partitions.PartitionOf(v.Path.NS), v.ShareSetE) < lateShardGrace {
 		return nil, 0
 	}
-	holders, err := r.parts.Holders(v.Path.NS)
+	holders, err := r.partitions.Holders(v.Path.NS)
 	if err != nil {
 		return nil, 0
 	}

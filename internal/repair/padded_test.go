@@ -19,7 +19,7 @@ func TestAFalsePaddedSizeIsRefused(t *testing.T) {
 		q, m := h.PrepareRequest(1), h.Prepare().Msg
 		m.Ops[0].PaddedSize++
 		b, _ := proto.Marshal(m)
-		q.Prepare = meta.ReadPrepare(b)
+		q.Prepare = meta.DecodePrepare(b)
 		if _, err := c.Nodes[1].Rep.Shards.Prepare(ctx, q); err == nil || dsv.AsError(err).Field != "padded_size" {
 			t.Error(err)
 		}

@@ -36,13 +36,13 @@ type Config struct {
 
 // Repairer repairs the missing shards of one node.
 type Repairer struct {
-	cfg       Config
-	member    replica.Member
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	shards    *replica.Shards
-	inspector *replica.Inspector
+	cfg        Config
+	member     replica.Member
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	shards     *replica.Shards
+	inspector  *replica.Inspector
 
 	tasks     *replica.Tasks
 	started   time.Time
@@ -72,19 +72,19 @@ const (
 func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{
-		member:    cfg.Member,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		shards:    cfg.Shards,
-		inspector: cfg.Inspector,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		shards:     cfg.Shards,
+		inspector:  cfg.Inspector,
 
 		cfg:       cfg,
 		tasks:     replica.NewTasks(),
 		started:   time.Now().Truncate(time.Microsecond),
 		readSlots: make(chan struct{}, maxReadRepairs),
 	}
-	r.unreadable = make([]atomic.Pointer[unreadableShards], r.parts.Count())
+	r.unreadable = make([]atomic.Pointer[unreadableShards], r.partitions.Count())
 	r.requests = requests{tasks: r.tasks, send: cfg.Peers.RequestRepair, queues: map[dsv.NodeID]*queue{}}
 	cfg.Peers.Repair = r.repairForRead
 	return r

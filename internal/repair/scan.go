@@ -75,10 +75,10 @@ const concurrentPages = 2
 func (r *Repairer) scanAll() (found, repaired int) {
 	var f, m atomic.Int64
 	r.shards.RescanDue(func() (first replica.FirstDue) {
-		byPartition := make([]replica.FirstDue, r.parts.Count())
+		byPartition := make([]replica.FirstDue, r.partitions.Count())
 		var group errgroup.Group
 		group.SetLimit(concurrentPages)
-		for p := range dsv.Partition(r.parts.Count()) {
+		for p := range dsv.Partition(r.partitions.Count()) {
 			group.Go(func() error {
 				byPartition[p] = r.scan(p, &f, &m)
 				return nil
@@ -99,7 +99,7 @@ func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first r
 	var after []byte
 	unreadable := new(unreadableShards)
 	var pages errgroup.Group
-	pages.SetLimit(max(1, concurrentPages/r.parts.Count()))
+	pages.SetLimit(max(1, concurrentPages/r.partitions.Count()))
 	for {
 		page, next, err := r.shards.Missing(p, after, pageSize)
 		if err != nil {

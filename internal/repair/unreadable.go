@@ -58,7 +58,7 @@ func (r *Repairer) UnreadableVersions() (versions []meta.Version) {
 // ShardRef has the stored number, and after a purge callers know the version by another one.
 func (r *Repairer) versionOf(ref state.ShardRef) meta.Version {
 	v, _ := replica.Read(r.db, func(tx store.Txn) (meta.Version, error) {
-		v, _, err := meta.LookupVersion(tx, r.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
+		v, _, err := meta.LookupVersion(tx, r.partitions.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
 		return v, err
 	})
 	return v

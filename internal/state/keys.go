@@ -56,8 +56,8 @@ func StrayKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte(strayRows)) 
 // StagedKey is the key of a Staged transaction.
 func StagedKey(t dsv.TxID) []byte { return t.AppendBinary([]byte(stagedRows)) }
 
-// EpochKey holds the leader epoch and the topic id of a partition's newest applied record.
-func EpochKey(p dsv.Partition) []byte { return partitionKey(epochRows, p) }
+// LeaderEpochKey holds the leader epoch and the topic id of a partition's newest applied record.
+func LeaderEpochKey(p dsv.Partition) []byte { return partitionKey(epochRows, p) }
 
 // HoldersConfirmedKey holds the offset up to which enough peers have applied all changes of a partition's holders.
 func HoldersConfirmedKey(p dsv.Partition) []byte { return partitionKey("rk", p) }

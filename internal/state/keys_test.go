@@ -26,7 +26,7 @@ func TestKeysStay(t *testing.T) {
 		{StrayKey(set), "ra" + string(set.Bytes())},
 		{StagedKey(set.Tx), "rx" + string(set.Tx.Bytes())},
 		{DestroyedRange{Partition: p, Path: path}.Key(), "rd\x01\x02app\x00K\x00"},
-		{EpochKey(p), "re\x01\x02"},
+		{LeaderEpochKey(p), "re\x01\x02"},
 		{HoldersConfirmedKey(p), "rk\x01\x02"},
 		{NewRankKey(p), "rw\x01\x02"},
 		{CheckpointSeenKey(p), "rt\x01\x02"},

@@ -107,7 +107,7 @@ func AddChunk(ctx context.Context, st store.Store, p dsv.Partition, chunk *metap
 func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
 	hook.SnapshotDropped()
 	own := [][]byte{
-		MissingPrefix(p), partitionKey(destroyedRows, p), partitionKey(keptRows, p), partitionKey(tailRows, p), EpochKey(p),
+		MissingPrefix(p), partitionKey(destroyedRows, p), partitionKey(keptRows, p), partitionKey(tailRows, p), LeaderEpochKey(p),
 	}
 	return dropRows(ctx, st, append(snapshotPrefixes(p), own...)...)
 }

@@ -32,7 +32,7 @@ func (w *world) wantProtected(when string, prefixes ...string) {
 	w.t.Helper()
 	for _, s := range w.nodes {
 		for _, prefix := range prefixes {
-			_, err := s.replica().Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path(prefix, "K"), Local: true})
+			_, err := s.replica().Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path(prefix, "K"), ShardOnly: true})
 			if dsv.CodeOf(err) != dsv.CodeProtected {
 				w.t.Errorf("%s, %s answers about %s: %v", when, s.id, prefix, err)
 			}

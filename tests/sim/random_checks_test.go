@@ -216,7 +216,7 @@ func (r *run) offsets() (all string) {
 // peek fetches a node's shard of a version. It leaves out the version's number, so that the node does not learn from
 // the question what it has lost. But a node that may have shards of destroyed versions gives none without the number.
 func (r *run) peek(rep *replica.Replica, v meta.Version) (replica.FetchResponse, error) {
-	q := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true}
+	q := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, ShardOnly: true}
 	a, err := rep.Shards.Fetch(r.ctx, q)
 	if err != nil || a.State != state.ShardMissing {
 		return a, err

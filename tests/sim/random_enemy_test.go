@@ -193,7 +193,7 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 	claim := rnd.IntN(2) == 0
 	for rank, holder := range rep.Partitions.Config().HoldersOf(ns) {
 		s := proof.NewStore(seeds[rnd.IntN(len(seeds)/proof.SeedSize)*proof.SeedSize:][:proof.SeedSize])
-		ack := meta.Acknowledge(rep.Member.ClusterID, s, meta.ReadPrepare(c.Prepare).Digest)[0]
+		ack := meta.Acknowledge(rep.Member.ClusterID, s, meta.DecodePrepare(c.Prepare).Digest)[0]
 		if id := rep.Partitions.StoreOf(p, holder).ID; claim {
 			ack.StoreId = id[:]
 		}

@@ -166,7 +166,7 @@ func (l *relay) hear(f frame, hostile bool) []frame {
 		if len(l.asked) > 0 && l.rnd.IntN(5) == 0 { // it asks what it has heard others ask
 			body := pick(l.rnd, l.asked[max(0, len(l.asked)-10):])
 			if prepare := new(wire.PrepareRequest); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], prepare) == nil { // it aborts another's write
-				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Abort{Txid: meta.ReadPrepare(prepare.Prepare).Msg.GetTxid()}))
+				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Abort{Txid: meta.DecodePrepare(prepare.Prepare).Msg.GetTxid()}))
 			} else if l.rnd.IntN(2) == 0 {
 				body = append(slices.Clone(body[:requestHead]), changed(l.rnd, requests[body[0]], body[requestHead:])...)
 			}

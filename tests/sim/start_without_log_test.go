@@ -138,7 +138,7 @@ func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 		w.newDiskTakesSnapshot(4)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sim.control.1", Err: kerr.NotLeaderForPartition, Count: -1})
 		time.Sleep(5 * time.Second)
-		if r := w.nodes[4].replica(); !r.Partitions.IsCurrentStore(0, "n5", r.Identity.ID()) || r.Partitions.ConfigOf(commitlog.Control).Generation > 0 {
+		if r := w.nodes[4].replica(); !r.Partitions.IsActiveStore(0, "n5", r.Identity.ID()) || r.Partitions.ConfigOf(commitlog.Control).Generation > 0 {
 			w.t.Error("this shows nothing: it has not joined, or has read the control topic")
 		} else if r.Health.CanAuthenticate() == nil {
 			w.t.Error("it goes by the tokens from before this log")

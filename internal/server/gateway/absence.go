@@ -16,13 +16,13 @@ import (
 // meta.GoneLevel, because an end-to-end client needs equal responses from all nodes, including those of an earlier
 // release.
 type absenceExplainer struct {
-	db      *replica.Database
-	parts   *replica.Partitions
-	session *Session
+	db         *replica.Database
+	partitions *replica.Partitions
+	session    *Session
 }
 
 func (w absenceExplainer) enabled(ns dsv.Namespace) bool {
-	return w.parts.ConfigOf(w.parts.PartitionOf(ns)).Level >= meta.GoneLevel
+	return w.partitions.ConfigOf(w.partitions.PartitionOf(ns)).Level >= meta.GoneLevel
 }
 
 // visibleName returns a name as text, or "" if the caller may not know of it.
@@ -40,7 +40,7 @@ func (w absenceExplainer) explain(tx store.Txn, notFound error, path dsv.Path, a
 	if !w.enabled(path.NS) {
 		return notFound
 	}
-	tracker := meta.NewTracker(w.parts.Count())
+	tracker := meta.NewTracker(w.partitions.Count())
 	var absence meta.Absence
 	var err error
 	if at.IsZero() {
@@ -76,7 +76,7 @@ func (w absenceExplainer) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta
 		if !name.Moved || !w.enabled(ns) {
 			continue
 		}
-		tracker := meta.NewTracker(w.parts.Count())
+		tracker := meta.NewTracker(w.partitions.Count())
 		outgoing, err := tracker.OutgoingMoves(tx, dsv.Path{NS: ns, Key: name.Key})
 		if err != nil {
 			return nil, err

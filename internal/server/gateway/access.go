@@ -194,7 +194,7 @@ func (s *Session) mayNameUnreadable(path dsv.Path) bool {
 }
 
 // authorizeBearer refuses a caller whose token must never be sent to a gateway.
-func authorizeBearer(caller *auth.Caller) error { return caller.AllowGateway() }
+func authorizeBearer(caller *auth.Caller) error { return caller.AllowViaGateway() }
 
 // reauthorize is Authorize after a wait, during which the token may have expired, been revoked, or had its rights
 // changed. It returns a session with the current rights, which is s itself if nothing has changed.
@@ -203,7 +203,7 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 	if err != nil {
 		return nil, err
 	}
-	protected := au.parts.Protected()
+	protected := au.partitions.Protected()
 	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}

@@ -12,12 +12,12 @@ import (
 
 // AccessAdmin lists, explains and changes tokens, roles, issuers and bindings. It reads and writes no secret.
 type AccessAdmin struct {
-	member    replica.Member
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	freshness *replica.Freshness
-	settings  *replica.Settings
+	member     replica.Member
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	freshness  *replica.Freshness
+	settings   *replica.Settings
 
 	peers   *peer.Peers
 	timeout time.Duration      // of one request
@@ -26,12 +26,12 @@ type AccessAdmin struct {
 
 func newAccessAdmin(cfg Config) *AccessAdmin {
 	return &AccessAdmin{
-		member:    cfg.Member,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		freshness: cfg.Freshness,
-		settings:  cfg.Settings,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		freshness:  cfg.Freshness,
+		settings:   cfg.Settings,
 
 		peers:   cfg.Peers,
 		timeout: cfg.Timeout,
@@ -47,5 +47,5 @@ func (a *AccessAdmin) authorizeAndReserve(s *Session, bytes int) error {
 	if err := a.freshness.CheckIsolation(); err != nil {
 		return err
 	}
-	return s.Reserve(bytes)
+	return s.Charge(bytes)
 }

@@ -99,10 +99,10 @@ func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
 			t.Helper()
 			for _, q := range []replica.FetchRequest{
 				{Path: attachedRotationRecord, Set: v.ShareSet, Version: v.Number},
-				{Path: attachedRotationRecord, Set: v.ShareSet, Version: 99, Local: true},
-				{Path: dsv.Path{NS: attachedRotationRecord.NS}, Local: true, Batch: []state.ShardRef{{Path: attachedRotationRecord, Set: v.ShareSet, Version: v.Number}}},
+				{Path: attachedRotationRecord, Set: v.ShareSet, Version: 99, ShardOnly: true},
+				{Path: dsv.Path{NS: attachedRotationRecord.NS}, ShardOnly: true, Batch: []state.ShardRef{{Path: attachedRotationRecord, Set: v.ShareSet, Version: v.Number}}},
 			} {
-				g := c.Nodes[0].Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Caller: c.Signer(token), Verbs: auth.Read})
+				g := c.Nodes[0].Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Signer: c.Signer(token), Verbs: auth.Read})
 				g.More(4)
 				got := 0
 				for r, ok := g.Next(ctx, time.Second); ok; r, ok = g.Next(ctx, time.Second) {

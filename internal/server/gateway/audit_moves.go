@@ -13,9 +13,9 @@ import (
 
 // moveFinder is the [auditquery.Moves] of one query of the audit log.
 type moveFinder struct {
-	db      *replica.Database
-	parts   *replica.Partitions
-	tracker meta.Tracker
+	db         *replica.Database
+	partitions *replica.Partitions
+	tracker    meta.Tracker
 }
 
 // Follow returns where a version has moved to. If the store cannot be read, it reports a move to an unknown
@@ -42,7 +42,7 @@ func (f moveFinder) Follow(path dsv.Path, set dsv.ShareSet) (now auditquery.Move
 
 // describe returns the version at a location, or only its path while this node has not applied the whole copy.
 func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVersion, error) {
-	p := f.parts.PartitionOf(at.Path.NS)
+	p := f.partitions.PartitionOf(at.Path.NS)
 	out := auditquery.MovedVersion{Path: at.Path}
 	secret, _, err := meta.LookupSecret(tx, p, at.Path)
 	if err != nil || secret.GetImporting() {
@@ -62,13 +62,13 @@ func (f moveFinder) describe(tx store.Txn, at meta.Location) (auditquery.MovedVe
 func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
 	return replica.Read(f.db, func(tx store.Txn) (found []auditquery.Move, _ error) {
 		if path, err := dsv.ParsePath(filter.Namespace, filter.Key); err == nil {
-			first, _, err := meta.LookupByPublicNumber(tx, f.parts.PartitionOf(path.NS), path, 1)
+			first, _, err := meta.LookupByPublicNumber(tx, f.partitions.PartitionOf(path.NS), path, 1)
 			if err != nil || first.Imported == nil {
 				return nil, err
 			}
 		}
 		var all []meta.Move
-		for p := range dsv.Partition(f.parts.Count()) {
+		for p := range dsv.Partition(f.partitions.Count()) {
 			if err := meta.EachMove(tx, p, func(m meta.Move) { all = append(all, m) }); err != nil {
 				return nil, err
 			}
@@ -94,11 +94,11 @@ func (f moveFinder) Into(filter dsv.AuditFilter) ([]auditquery.Move, error) {
 func (f moveFinder) moveOf(tx store.Txn, m meta.Move, now dsv.Path) (auditquery.Move, error) {
 	out := auditquery.Move{From: m.From, Now: now, Until: cmp.Or(m.At, time.Now().UnixMicro())}
 	for n := m.First(); n <= m.Last; n++ {
-		original, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.From.NS), m.From, n)
+		original, _, err := meta.LookupVersion(tx, f.partitions.PartitionOf(m.From.NS), m.From, n)
 		if err != nil {
 			return out, err
 		}
-		copied, _, err := meta.LookupVersion(tx, f.parts.PartitionOf(m.To.NS), m.To, m.NumberInCopy(n))
+		copied, _, err := meta.LookupVersion(tx, f.partitions.PartitionOf(m.To.NS), m.To, m.NumberInCopy(n))
 		if err != nil {
 			return out, err
 		}

@@ -24,10 +24,10 @@ const maxConcurrentAudits = 2
 
 // AuditReader answers queries of the audit log from the audit records of all members.
 type AuditReader struct {
-	member    replica.Member
-	db        *replica.Database
-	parts     *replica.Partitions
-	freshness *replica.Freshness
+	member     replica.Member
+	db         *replica.Database
+	partitions *replica.Partitions
+	freshness  *replica.Freshness
 
 	peers     *peer.Peers
 	retention time.Duration // as Config.AuditRetention
@@ -36,10 +36,10 @@ type AuditReader struct {
 
 func newAuditReader(cfg Config) *AuditReader {
 	return &AuditReader{
-		member:    cfg.Member,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		freshness: cfg.Freshness,
+		member:     cfg.Member,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		freshness:  cfg.Freshness,
 
 		peers:     cfg.Peers,
 		retention: cfg.AuditRetention,
@@ -114,7 +114,7 @@ func queryAudit[T any](
 		return none, err
 	}
 	defer release()
-	versions := versionFinder{db: r.db, parts: r.parts, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
+	versions := versionFinder{db: r.db, partitions: r.partitions, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
 	callerSince, secretSince := r.auditSubjectsSince(f)
 	res, err := run(auditquery.New(auditquery.Config{
@@ -126,7 +126,7 @@ func queryAudit[T any](
 		K:           r.member.Quorum.K,
 		Keep:        r.retention,
 		Version:     versions.find,
-		Moves:       moveFinder{db: r.db, parts: r.parts, tracker: meta.NewTracker(r.parts.Count())},
+		Moves:       moveFinder{db: r.db, partitions: r.partitions, tracker: meta.NewTracker(r.partitions.Count())},
 	}))
 	s.Recorder.Annotate(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, res)})
 	return res, err
@@ -143,12 +143,12 @@ func (r *AuditReader) auditSubjectsSince(f dsv.AuditFilter) (caller, secret int6
 		if err != nil {
 			return nil
 		}
-		first, ok, err := meta.LookupVersion(tx, r.parts.PartitionOf(path.NS), path, 1)
+		first, ok, err := meta.LookupVersion(tx, r.partitions.PartitionOf(path.NS), path, 1)
 		if !ok || err != nil || first.Imported != nil || len(first.Intervals) == 0 {
 			return nil
 		}
 		// An older secret may have moved to this name since.
-		if present, _, err := meta.LookupByPublicNumber(tx, r.parts.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
+		if present, _, err := meta.LookupByPublicNumber(tx, r.partitions.PartitionOf(path.NS), path, 1); err == nil && present.Imported == nil {
 			secret = first.Intervals[0].From
 		}
 		return nil
@@ -167,10 +167,10 @@ func notInFuture(t int64) int64 {
 
 // versionFinder finds versions by their share sets, for one query.
 type versionFinder struct {
-	db      *replica.Database
-	parts   *replica.Partitions
-	known   map[dsv.ShareSet]foundVersion
-	scanned map[dsv.Path]uint64 // secrets whose versions are all known, each with the last one that was purged
+	db         *replica.Database
+	partitions *replica.Partitions
+	known      map[dsv.ShareSet]foundVersion
+	scanned    map[dsv.Path]uint64 // secrets whose versions are all known, each with the last one that was purged
 }
 
 type foundVersion struct {
@@ -212,7 +212,7 @@ func auditState(v meta.Version, last uint64) string {
 }
 
 func (f versionFinder) load(tx store.Txn, path dsv.Path, set dsv.ShareSet, hint uint64) error {
-	p := f.parts.PartitionOf(path.NS)
+	p := f.partitions.PartitionOf(path.NS)
 	last, _, err := meta.LookupByPublicNumber(tx, p, path, 0)
 	if err != nil {
 		return err

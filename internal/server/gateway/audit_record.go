@@ -41,7 +41,7 @@ var verbOperations = map[auth.Verb]dsv.AuditOp{
 func (s *Session) auditAccess(a Access, denial error) {
 	e := audit.Entry{Operation: verbOperations[a.Verbs], Path: a.target()}
 	if a.isSearch() && s.Recorder != nil {
-		e.Path = knownPrefix(s.db, s.parts, e.Path)
+		e.Path = knownPrefix(s.db, s.partitions, e.Path)
 	}
 	if denial == nil {
 		s.Recorder.Annotate(e)

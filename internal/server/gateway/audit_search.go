@@ -24,25 +24,25 @@ func (a Access) isSearch() bool {
 
 // knownPrefix returns path if a secret has or had that name, and otherwise the nearest namespace that has a secret in
 // or below it. Whatever cannot be looked up counts as unknown.
-func knownPrefix(db *replica.Database, parts *replica.Partitions, path dsv.Path) (known dsv.Path) {
+func knownPrefix(db *replica.Database, partitions *replica.Partitions, path dsv.Path) (known dsv.Path) {
 	if db == nil || path.NS.IsZero() {
 		return known
 	}
 	_ = db.View(func(tx store.Txn) error {
 		if !path.Key.IsZero() {
-			if _, exists, _ := meta.LookupSecret(tx, parts.PartitionOf(path.NS), path); exists {
+			if _, exists, _ := meta.LookupSecret(tx, partitions.PartitionOf(path.NS), path); exists {
 				known = path
 				return nil
 			}
 		}
-		if hasSecrets(parts, tx, path.NS) {
+		if hasSecrets(partitions, tx, path.NS) {
 			known.NS = path.NS
 			return nil
 		}
 		segments := strings.Split(path.NS.String(), "/")
 		for i := range segments {
 			ns, err := dsv.ParseNamespace(strings.Join(segments[:i+1], "/"))
-			if err != nil || !hasSecrets(parts, tx, ns) && !hasSecretsBelow(parts, tx, ns) {
+			if err != nil || !hasSecrets(partitions, tx, ns) && !hasSecretsBelow(partitions, tx, ns) {
 				break
 			}
 			known.NS = ns
@@ -52,13 +52,13 @@ func knownPrefix(db *replica.Database, parts *replica.Partitions, path dsv.Path)
 	return known
 }
 
-func hasSecrets(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
-	first, _ := meta.NextNamespace(tx, parts.PartitionOf(ns), ns.String(), "")
+func hasSecrets(partitions *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
+	first, _ := meta.NextNamespace(tx, partitions.PartitionOf(ns), ns.String(), "")
 	return first == ns
 }
 
-func hasSecretsBelow(parts *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
-	for p := range dsv.Partition(parts.Count()) {
+func hasSecretsBelow(partitions *replica.Partitions, tx store.Txn, ns dsv.Namespace) bool {
+	for p := range dsv.Partition(partitions.Count()) {
 		if first, _ := meta.NextNamespace(tx, p, ns.String()+"/", ""); !first.IsZero() {
 			return true
 		}

@@ -26,10 +26,10 @@ const (
 
 // Authenticator turns the token of a request into a [Session], and explains why it refuses one.
 type Authenticator struct {
-	member replica.Member
-	health *health.Monitor
-	db     *replica.Database
-	parts  *replica.Partitions
+	member     replica.Member
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
 
 	loginService *login.Service
 
@@ -40,10 +40,10 @@ type Authenticator struct {
 func newAuthenticator(cfg Config) *Authenticator {
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // It fails only without a size.
 	return &Authenticator{
-		member: cfg.Member,
-		health: cfg.Health,
-		db:     cfg.Database,
-		parts:  cfg.Partitions,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
 
 		loginService: cfg.Logins,
 		signers:      signers,
@@ -77,7 +77,7 @@ func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*S
 	if !cached {
 		au.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer, Protected: au.parts.Protected(), level: au.parts.Config().Level, db: au.db, parts: au.parts}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: au.partitions.Protected(), level: au.partitions.Config().Level, db: au.db, partitions: au.partitions}, nil
 }
 
 // callerOf authenticates a token chain, or the signer's static token if chain is nil.
@@ -85,7 +85,7 @@ func (au *Authenticator) callerOf(ctx context.Context, signer *auth.Signer, chai
 	if chain != nil {
 		return au.loginService.Authenticate(ctx, chain)
 	}
-	return au.parts.Tokens().Authenticate(signer, time.Now().UnixMicro())
+	return au.partitions.Tokens().Authenticate(signer, time.Now().UnixMicro())
 }
 
 // cacheSigner keeps a signer for a while, because deriving its key takes longer than reading a secret.

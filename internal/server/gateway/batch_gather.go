@@ -36,7 +36,7 @@ type batchRead struct {
 // readBatched fills in up to peer.MaxBatch small values. answered is as for readValues.
 func (sec *Secrets) readBatched(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
-	holders, err := sec.parts.Holders(ns)
+	holders, err := sec.partitions.Holders(ns)
 	if err != nil {
 		return wanted[0].batchError(err)
 	}
@@ -78,7 +78,7 @@ func (r *batchRead) sendRequests(ctx context.Context, ns dsv.Namespace, answered
 	batch := lists.Map(r.wanted, func(w wantedValue) state.ShardRef {
 		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
 	})
-	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, Local: true, Batch: batch}
+	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, ShardOnly: true, Batch: batch}
 	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.session.proof(auth.Read))
 	for _, w := range r.wanted {
 		r.gathering.ShardSize += w.version.PaddedSize / r.quorum.K

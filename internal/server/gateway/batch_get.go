@@ -43,7 +43,7 @@ func (sec *Secrets) Read(
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	p := sec.parts.PartitionOf(ns)
+	p := sec.partitions.PartitionOf(ns)
 	fresh, err := sec.waitFresh(ctx, p, consistency, nil)
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (sec *Secrets) Read(
 		last := slices.MaxFunc(queries, func(a, b ReadQuery) int { return a.At.Compare(b.At) })
 		sec.advanceLogClock(ctx, dsv.ReadOptions{At: last.At}, p)
 	}
-	head := sec.parts.Head(p) // before the snapshot
+	head := sec.partitions.Head(p) // before the snapshot
 	out := make([]ReadResult, len(queries))
 	versions := make([]meta.Version, len(queries)) // A purge may give the public numbers to other versions meanwhile.
 	size := 0
@@ -95,7 +95,7 @@ func (sec *Secrets) Read(
 	if size > maxBatchPaddedBytes {
 		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
 	}
-	if err := s.Reserve(memoryPerValueByte * size); err != nil {
+	if err := s.Charge(memoryPerValueByte * size); err != nil {
 		return nil, err
 	}
 	var wanted []wantedValue
@@ -166,7 +166,7 @@ func (sec *Secrets) readValues(
 ) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentGets)
-	canBatch := len(wanted) > 1 && sec.parts.ConfigOf(p).Level >= meta.BatchFetchLevel
+	canBatch := len(wanted) > 1 && sec.partitions.ConfigOf(p).Level >= meta.BatchFetchLevel
 	var small []wantedValue
 	for _, w := range wanted {
 		if canBatch && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {

@@ -46,7 +46,7 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 	if err := lg.freshness.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
-	if !narrowing.IsZero() && lg.parts.Config().Level < auth.ChildrenLevel {
+	if !narrowing.IsZero() && lg.partitions.Config().Level < auth.ChildrenLevel {
 		return dsv.Login{}, errChildrenLevel
 	}
 	link, err := lg.childExpiry(s, q.Lifetime)
@@ -54,7 +54,7 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 		return dsv.Login{}, err
 	}
 	link.Narrowing = narrowing
-	if lg.parts.Config().Level >= auth.ChildrenLevel {
+	if lg.partitions.Config().Level >= auth.ChildrenLevel {
 		link.Label = auth.CleanLabel(q.Label)
 		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
 	}
@@ -74,7 +74,7 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 func (lg *Logins) childExpiry(s *Session, lifetime auth.Lifetime) (link auth.Link, _ error) {
 	lifetime.TTL = min(cmp.Or(lifetime.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentExpiry := s.Caller.ExpiresMicros
-	canRenew := lg.parts.Config().Level >= auth.RenewalLevel
+	canRenew := lg.partitions.Config().Level >= auth.RenewalLevel
 	switch {
 	case lifetime.Periodic && !canRenew:
 		return link, errPeriodLevel
@@ -114,7 +114,7 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	if err != nil {
 		return err
 	}
-	if chain != signer.Chain && lg.parts.Config().Level < auth.ChildrenLevel {
+	if chain != signer.Chain && lg.partitions.Config().Level < auth.ChildrenLevel {
 		return errChildrenLevel
 	}
 	_, err = lg.callerOfRef(ctx, ref, signer, chain)
@@ -176,6 +176,6 @@ func (lg *Logins) isExpiredOrInvalidated(ref dsv.TokenRef, chain *auth.Chain) bo
 	if chain == nil {
 		return true
 	}
-	_, err := lg.parts.Tokens().CallerOf(chain, time.Now().UnixMicro())
+	_, err := lg.partitions.Tokens().CallerOf(chain, time.Now().UnixMicro())
 	return err != nil || hasPassed(lg.loginService.ExpiryOf(chain))
 }

@@ -40,11 +40,11 @@ func (a *AccessAdmin) ListTokens(ctx context.Context, s *Session, q dsv.TokenQue
 
 	page := dsv.TokenPage{Tokens: []dsv.Token{}}
 	for _, t := range found.Items {
-		if err := s.Reserve(4 * proto.Size(t)); err != nil {
+		if err := s.Charge(4 * proto.Size(t)); err != nil {
 			return dsv.TokenPage{}, err
 		}
 		token := auth.Describe(t)
-		token.DeletedRoles = a.parts.Tokens().Policy().DeletedRoles(auth.TokenRoles(t))
+		token.DeletedRoles = a.partitions.Tokens().Policy().DeletedRoles(auth.TokenRoles(t))
 		page.Tokens = append(page.Tokens, token)
 	}
 	if found.More {

@@ -40,15 +40,15 @@ var errOrdinaryToken = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 
 // EndToEnd serves end-to-end clients, which send each request to several members on direct connections.
 type EndToEnd struct {
-	member    replica.Member
-	log       *commitlog.Log
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	appender  *replica.Appender
-	shards    *replica.Shards
-	freshness *replica.Freshness
-	clock     *replica.LogClock
+	member     replica.Member
+	log        *commitlog.Log
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	appender   *replica.Appender
+	shards     *replica.Shards
+	freshness  *replica.Freshness
+	clock      *replica.LogClock
 
 	authn        *Authenticator
 	secrets      *Secrets
@@ -61,15 +61,15 @@ type EndToEnd struct {
 
 func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Logins) *EndToEnd {
 	return &EndToEnd{
-		member:    cfg.Member,
-		log:       cfg.Log,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		appender:  cfg.Appender,
-		shards:    cfg.Shards,
-		freshness: cfg.Freshness,
-		clock:     cfg.Clock,
+		member:     cfg.Member,
+		log:        cfg.Log,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		appender:   cfg.Appender,
+		shards:     cfg.Shards,
+		freshness:  cfg.Freshness,
+		clock:      cfg.Clock,
 
 		authn:        authn,
 		secrets:      secrets,
@@ -85,7 +85,7 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 // request's audit record.
 func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *DirectRequest, recorder *audit.Recorder) (*Session, error) {
 	if d.Snapshot == nil {
-		d.ConfigSum = e.parts.Config().Sum
+		d.ConfigSum = e.partitions.Config().Sum
 	}
 	if err := e.health.CanAuthenticate(); err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *DirectRequest, rec
 	}
 	caller, err := e.authn.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
-		return &Session{Caller: caller, Signer: signer, Protected: e.parts.Protected(), Direct: d, db: e.db, parts: e.parts}, nil
+		return &Session{Caller: caller, Signer: signer, Protected: e.partitions.Protected(), Direct: d, db: e.db, partitions: e.partitions}, nil
 	}
 	recorder.Annotate(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {

@@ -19,7 +19,7 @@ type DirectLogin struct {
 
 // DirectLogin returns the login steps for an end-to-end client that has no token yet.
 func (e *EndToEnd) DirectLogin(d *DirectRequest, address string) (DirectLogin, error) {
-	d.ConfigSum = e.parts.Config().Sum
+	d.ConfigSum = e.partitions.Config().Sum
 	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
 }
 

@@ -17,7 +17,7 @@ import (
 // Outcome waits for the outcome of one of the caller's transactions, for half the time of a request at most.
 func (h Holder) Outcome(ctx context.Context, q direct.Outcome) (direct.Verdict, error) {
 	t, err := dsv.ParseTxID(q.Operation)
-	if err != nil || int(t.Partition) >= h.server.parts.Count() {
+	if err != nil || int(t.Partition) >= h.server.partitions.Count() {
 		return direct.Verdict{}, direct.ErrMalformed
 	}
 	return h.awaitOutcome(ctx, t, q.Epoch)
@@ -27,11 +27,11 @@ func (h Holder) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 	ctx, cancel := context.WithTimeout(ctx, h.server.timeout/2)
 	defer cancel()
 	for {
-		next := dsv.Position{Partition: t.Partition, Offset: h.server.parts.Applied(t.Partition) + 1}
+		next := dsv.Position{Partition: t.Partition, Offset: h.server.partitions.Applied(t.Partition) + 1}
 		if v, err := h.appliedOutcome(t, epoch); err != nil || v.Status.State != meta.TxNone {
 			return v, err
 		}
-		if ctx.Err() != nil || h.server.parts.WaitApplied(ctx, next) != nil {
+		if ctx.Err() != nil || h.server.partitions.WaitApplied(ctx, next) != nil {
 			return direct.Verdict{}, request.UnknownOutcome(t)
 		}
 	}
@@ -41,7 +41,7 @@ func (h Holder) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (dir
 // transaction's PREPARE, or 0 if it is unknown.
 func (h Holder) appliedOutcome(t dsv.TxID, epoch uint64) (direct.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
-	superseded := epoch != 0 && h.server.parts.ConfigOf(t.Partition).Epoch > epoch
+	superseded := epoch != 0 && h.server.partitions.ConfigOf(t.Partition).Epoch > epoch
 	st, err := h.server.secrets.lookupTx(t)
 	if err = cmp.Or(h.server.health.CanRead(t.Partition), err); err != nil {
 		return direct.Verdict{}, err

@@ -22,16 +22,16 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// runLocal is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
+// runEndToEnd is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
 // has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
-func (r *quorumRead) runLocal(ctx context.Context) (result, error) {
+func (r *quorumRead) runEndToEnd(ctx context.Context) (result, error) {
 	d := r.q.session.Direct
-	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
-	d.ConfigSum = r.secrets.parts.ConfigOf(r.partition).Sum
-	if !r.secrets.parts.IsCurrentStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
+	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
+	d.ConfigSum = r.secrets.partitions.ConfigOf(r.partition).Sum
+	if !r.secrets.partitions.IsActiveStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
 		return result{}, replica.ErrNotJoined
 	}
-	countedAt := r.secrets.parts.Applied(r.partition)
+	countedAt := r.secrets.partitions.Applied(r.partition)
 	skipped := !r.q.fresh && r.countOwnStaged()
 	r.pending = skipped
 	r.decidedOffset = d.MinOffset
@@ -129,8 +129,8 @@ func readOptionsOf(q direct.ReadQuery) dsv.ReadOptions {
 
 // lookupAll finds the version for each query, and fills in progress.
 func (h Holder) lookupAll(ctx context.Context, q direct.Read, ns dsv.Namespace, keys []dsv.Key, progress *direct.Progress) ([]match, error) {
-	p := h.server.parts.PartitionOf(ns)
-	if err := h.session.Reserve(len(keys) * 2 * versionBytes); err != nil {
+	p := h.server.partitions.PartitionOf(ns)
+	if err := h.session.Charge(len(keys) * 2 * versionBytes); err != nil {
 		return nil, err
 	}
 	fresh, err := h.server.secrets.waitFresh(ctx, p, q.Consistency, q.MinPosition)
@@ -207,7 +207,7 @@ func (h Holder) buildItem(path dsv.Path, q direct.Read, index int, m match) (dir
 		item.Problem = new(dsv.AsError(m.err).Problem(""))
 		return item, nil
 	}
-	if err := h.session.Reserve(memoryPerValueByte * len(m.labels.String())); err != nil {
+	if err := h.session.Charge(memoryPerValueByte * len(m.labels.String())); err != nil {
 		return item, err
 	}
 	item.Found.Labels = m.labels
@@ -235,7 +235,7 @@ func (h Holder) collectShards(ctx context.Context, items []direct.Item, matches 
 	if size > maxBatchPaddedBytes {
 		return nil, request.BatchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
 	}
-	if err := h.session.Reserve(size); err != nil {
+	if err := h.session.Charge(size); err != nil {
 		return nil, err
 	}
 	shards, err := h.fetchShards(ctx, items, matches)
@@ -263,7 +263,7 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 	if first < 0 || h.server.repair == nil {
 		return
 	}
-	rank, err := h.server.parts.Rank(matches[first].version.Path.NS)
+	rank, err := h.server.partitions.Rank(matches[first].version.Path.NS)
 	if err != nil { // This node has lost its rank meanwhile.
 		return
 	}
@@ -283,7 +283,7 @@ func (h Holder) triggerRepair(items []direct.Item, matches []match, shards [][]b
 // fetchShards reads the small shards in one batch, and each other one by itself.
 func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []match) ([][]byte, error) {
 	shards := make([][]byte, len(items))
-	batch := replica.FetchRequest{Local: true, EndToEnd: true}
+	batch := replica.FetchRequest{ShardOnly: true, EndToEnd: true}
 	var indexes []int
 	for i, m := range matches {
 		switch v := m.version; {
@@ -293,7 +293,7 @@ func (h Holder) fetchShards(ctx context.Context, items []direct.Item, matches []
 			batch.Batch = append(batch.Batch, state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet})
 			indexes = append(indexes, i)
 		default:
-			single := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Local: true, Next: math.MaxInt64, EndToEnd: true}
+			single := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, ShardOnly: true, Next: math.MaxInt64, EndToEnd: true}
 			answer, err := h.server.shards.Fetch(ctx, single)
 			if err != nil {
 				return shards, err

@@ -30,8 +30,8 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 		return out, err
 	}
 	h.session.Recorder.OmitSuccess()
-	p := h.server.parts.PartitionOf(w.NS)
-	conf := h.server.parts.ConfigOf(p)
+	p := h.server.partitions.PartitionOf(w.NS)
+	conf := h.server.partitions.ConfigOf(p)
 	h.session.Direct.ConfigSum = conf.Sum
 	if _, out.KeyUsed, err = h.server.runner.LookupIdempotencyKey(w); err != nil {
 		return out, err
@@ -41,7 +41,7 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 			return out, err
 		}
 	}
-	out.T0 = h.server.parts.EstimateE(p)
+	out.T0 = h.server.partitions.EstimateE(p)
 	err = h.server.db.View(func(tx store.Txn) (err error) {
 		out.Basis, err = w.ReadBasis(tx, conf)
 		if err != nil || !h.session.Can(OnSecret(auth.Read, w.Path(0))) {
@@ -94,7 +94,7 @@ func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 	if err := h.server.health.CanWrite(p); err != nil {
 		return err
 	}
-	if err := h.server.appender.SyncClock(ctx, p); err != nil || h.server.log.Healthy() {
+	if err := h.server.appender.CatchUpForWrite(ctx, p); err != nil || h.server.log.Healthy() {
 		return err
 	}
 	_, err := h.server.appender.Barrier(ctx, p)
@@ -142,7 +142,7 @@ func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error
 		return nil, errBusy
 	}
 	defer unlock()
-	p, err := h.server.shards.ReadPrepare(bytes.Clone(b)) // The request's body gets wiped.
+	p, err := h.server.shards.DecodePrepare(bytes.Clone(b)) // The request's body gets wiped.
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 	if err := h.server.health.CanWrite(p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
-	if err := h.server.appender.SyncClock(ctx, p.Tx.Partition); err != nil {
+	if err := h.server.appender.CatchUpForWrite(ctx, p.Tx.Partition); err != nil {
 		return direct.Verdict{}, err
 	}
 	if err := h.server.appender.Append(p.Tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil); err != nil {
@@ -213,7 +213,7 @@ func (h Holder) Commit(ctx context.Context, q direct.Commit, prepare []byte) (di
 
 // verifyCommit returns a COMMIT with w acknowledgements that the holders' active stores have signed.
 func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, error) {
-	holders, err := h.server.parts.Holders(p.NS)
+	holders, err := h.server.partitions.Holders(p.NS)
 	if err != nil {
 		return nil, err
 	}
@@ -225,7 +225,7 @@ func (h Holder) verifyCommit(q direct.Commit, p *meta.Prepare) (*metapb.Commit, 
 	for rank, holder := range holders {
 		i := slices.IndexFunc(q.Acks, func(a *metapb.Ack) bool { return int(a.GetHolder()) == rank })
 		signed := i >= 0 && h.server.shards.VerifyAck(q.Acks[i], p.Digest)
-		if signed && h.server.parts.IsCurrentStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
+		if signed && h.server.partitions.IsActiveStore(p.Tx.Partition, holder, dsv.StoreID(q.Acks[i].GetStoreId())) {
 			commit.Acks = append(commit.Acks, q.Acks[i])
 		}
 		if len(commit.Acks) == h.server.member.Quorum.W { // Every node would have to verify any further one.

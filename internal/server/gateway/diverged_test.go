@@ -246,7 +246,7 @@ func TestDivergedSettings(t *testing.T) {
 				}
 			}
 			n := c.Nodes[0]
-			g := n.Peers.Gather(ctx, []dsv.NodeID{c.Nodes[1].ID}, replica.FetchRequest{Path: path("K")}, peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read})
+			g := n.Peers.Gather(ctx, []dsv.NodeID{c.Nodes[1].ID}, replica.FetchRequest{Path: path("K")}, peer.Proof{Signer: c.Signer(c.Token), Verbs: auth.Read})
 			g.More(1)
 			if r, ok := g.Next(ctx, time.Hour); !ok || dsv.CodeOf(r.Err) != dsv.CodeLogDiverged {
 				t.Errorf("%s: a holder, while three read on: %v", when, r.Err)

@@ -40,9 +40,9 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	lookup := func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupByPublicNumber(tx, sec.parts.PartitionOf(path.NS), path, version)
+		v, ok, err := meta.LookupByPublicNumber(tx, sec.partitions.PartitionOf(path.NS), path, version)
 		if !ok || v.Trimmed {
-			return match{err: absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)}, err
+			return match{err: absenceExplainer{sec.db, sec.partitions, s}.notFound(tx, path)}, err
 		}
 		out = entryOf(v, time.Now().UnixMicro())
 		if !out.Readable {
@@ -50,7 +50,7 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 		}
 		return match{version: v}, nil
 	}
-	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true, reserve: s.ChargeMemory})
+	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true, chargeMemory: s.ChargeMemory})
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}
@@ -78,9 +78,9 @@ func (sec *Secrets) WriteEntry(
 
 	// This node may be behind, and so be wrong about whether the secret is plain. If the format level allows it, the
 	// log checks that assumption. Otherwise this node has to catch up first.
-	p := sec.parts.PartitionOf(ns)
+	p := sec.partitions.PartitionOf(ns)
 	hasPlain := plain.Reveal() != nil
-	checked := hasPlain && sec.parts.ConfigOf(p).Level >= meta.IfPlainLevel
+	checked := hasPlain && sec.partitions.ConfigOf(p).Level >= meta.IfPlainLevel
 	if hasPlain && !checked {
 		if _, err := sec.waitFresh(ctx, p, dsv.Index, nil); err != nil {
 			return dsv.Written{}, false, err
@@ -123,7 +123,7 @@ func (sec *Secrets) Entries(ctx context.Context, s *Session, path dsv.Path) (dsv
 	var versions []meta.Version
 	charge := chargeVersions(s)
 	metadata, err := sec.readMetadata(ctx, s, path, dsv.ReadOptions{}, func(tx store.Txn, row *metapb.SecretRow) (err error) {
-		versions, err = meta.HistoryAfter(tx, sec.parts.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
+		versions, err = meta.HistoryAfter(tx, sec.partitions.PartitionOf(path.NS), path, row.GetTrimmedTo(), charge)
 		return err
 	})
 	if err != nil {

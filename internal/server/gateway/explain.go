@@ -13,13 +13,13 @@ import (
 // WhoCanAccess returns one page of the bindings and tokens that have a right to a secret, whether it exists or not.
 // Pass next as after to get the next page; it is "" on the last one.
 func (a *AccessAdmin) WhoCanAccess(_ context.Context, s *Session, path dsv.Path, after string) (_ []dsv.Rights, next string, _ error) {
-	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.parts, path), Detail: "who has access"})
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.partitions, path), Detail: "who has access"})
 	if err := a.authorizeAndReserve(s, 4*policyPageSize); err != nil {
 		return nil, "", err
 	}
 	list := []dsv.Rights{}
 	page := new(policyPage)
-	for cursor, rights := range a.parts.Tokens().WhoCanAccess(path, after, time.Now().UnixMicro()) {
+	for cursor, rights := range a.partitions.Tokens().WhoCanAccess(path, after, time.Now().UnixMicro()) {
 		rights = a.withProtection(rights, path)
 		if len(rights.Verbs) == 0 {
 			continue
@@ -33,18 +33,18 @@ func (a *AccessAdmin) WhoCanAccess(_ context.Context, s *Session, path dsv.Path,
 
 // Explain says what a subject may do with a secret, whether it exists or not. Any caller may ask about itself.
 func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who dsv.Subject) (dsv.Rights, error) {
-	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.parts, path), Detail: "rights"})
+	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Path: knownPrefix(a.db, a.partitions, path), Detail: "rights"})
 	if err := a.freshness.CheckIsolation(); err != nil {
 		return dsv.Rights{}, err
 	}
-	if err := s.Reserve(4 * policyPageSize); err != nil {
+	if err := s.Charge(4 * policyPageSize); err != nil {
 		return dsv.Rights{}, err
 	}
 	if who != (dsv.Subject{}) {
 		if err := s.Authorize(OnCluster()); err != nil {
 			return dsv.Rights{}, err
 		}
-		rights, err := a.parts.Tokens().Explain(who, path, time.Now().UnixMicro())
+		rights, err := a.partitions.Tokens().Explain(who, path, time.Now().UnixMicro())
 		return a.withProtection(rights, path), err
 	}
 	rights := auth.Explain(s.Caller, path)
@@ -57,8 +57,8 @@ func (a *AccessAdmin) Explain(_ context.Context, s *Session, path dsv.Path, who 
 
 // withProtection removes from an explanation the verbs that a protected prefix refuses.
 func (a *AccessAdmin) withProtection(rights dsv.Rights, path dsv.Path) dsv.Rights {
-	if !a.parts.Protected().Covers(path.NS.String()) {
+	if !a.partitions.Protected().Covers(path.NS.String()) {
 		return rights
 	}
-	return a.parts.Tokens().UnderProtection(rights)
+	return a.partitions.Tokens().UnderProtection(rights)
 }

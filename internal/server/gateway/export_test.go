@@ -13,7 +13,7 @@ import (
 func (sec *Secrets) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secret, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	holders, err := sec.parts.Holders(path.NS)
+	holders, err := sec.partitions.Holders(path.NS)
 	if err != nil {
 		return dsv.Secret{}, err
 	}

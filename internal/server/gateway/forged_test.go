@@ -56,7 +56,7 @@ func interceptCommits(c *core.Cluster, times int) (play func()) {
 				if first == nil {
 					first = m
 				}
-				p := meta.ReadPrepare(k.Prepare).Msg
+				p := meta.DecodePrepare(k.Prepare).Msg
 				p.Epoch = 99
 				other, _ := proto.Marshal(p)
 				c.AppendAs(c.OpenLog("forger", r.Incarnation), 0, &metapb.Record{Body: &metapb.Record_Commit{Commit: &metapb.Commit{Prepare: other, Preimage: k.Preimage}}})
@@ -72,7 +72,7 @@ func interceptCommits(c *core.Cluster, times int) (play func()) {
 		<-done
 		at := c.Append(0, first)
 		c.Nodes[1].Applied(0, at)
-		st := c.WaitOutcome(1, meta.ReadPrepare(first.GetCommit().Prepare).Tx)
+		st := c.WaitOutcome(1, meta.DecodePrepare(first.GetCommit().Prepare).Tx)
 		c.T.Logf("from %d, played at %d: %v %s at %d", from, at, st.State, st.Code, st.DecidedOffset)
 	}
 }

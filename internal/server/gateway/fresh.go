@@ -30,7 +30,7 @@ func (sec *Secrets) waitFresh(
 }
 
 func (sec *Secrets) waitApplied(ctx context.Context, pos dsv.Position) error {
-	err := sec.parts.WaitApplied(ctx, pos)
+	err := sec.partitions.WaitApplied(ctx, pos)
 	if err == nil || dsv.KindOf(err) == dsv.KindUnavailable { // Such an error names its cause.
 		return err
 	}
@@ -60,7 +60,7 @@ func (sec *Secrets) waitLogEnd(ctx context.Context, p dsv.Partition, ends map[ds
 	if err := sec.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
 		return err
 	}
-	if sec.parts.LogClosed(p) || sec.sync.Behind(p) {
+	if sec.partitions.LogClosed(p) || sec.sync.Behind(p) {
 		return replica.ErrLogUnresponsive
 	}
 	return nil

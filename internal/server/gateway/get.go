@@ -30,7 +30,7 @@ const minClockAdvanceInterval = time.Second
 // get is Get if needValue is set, and otherwise Head. For a strict read fresh is false, so read has the holders confirm
 // the version.
 func (sec *Secrets) get(
-	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, needValue bool,
 ) (_ dsv.Found, err error) {
 	defer func() { err = request.WithOp(err, "get", path.String()) }()
 	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
@@ -41,7 +41,7 @@ func (sec *Secrets) get(
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	p := sec.parts.PartitionOf(path.NS)
+	p := sec.partitions.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.Found{}, err
@@ -49,14 +49,14 @@ func (sec *Secrets) get(
 	if !fresh {
 		sec.advanceLogClock(ctx, o, p)
 	}
-	mayChange := sec.notFinal(o, sec.parts.Head(p))
-	q := &query{path: path, session: s, verb: auth.Read, lookup: sec.withLabels(sec.versionLookup(s, path, o)), needValue: value, fresh: fresh, reserve: s.ChargeMemory}
+	notFinal := sec.notFinal(o, sec.partitions.Head(p))
+	q := &query{path: path, session: s, verb: auth.Read, lookup: sec.withLabels(sec.versionLookup(s, path, o)), needValue: needValue, fresh: fresh, chargeMemory: s.ChargeMemory}
 	q.version = o.Version
 	r, err := sec.read(ctx, q)
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	if value && sec.repair != nil {
+	if needValue && sec.repair != nil {
 		sec.repair.Observe(ctx, repair.ReadResult{Version: &r.version, States: r.states})
 	}
 	f := foundOf(path, r.version, o.At)
@@ -64,7 +64,7 @@ func (sec *Secrets) get(
 	f.Labels = r.labels
 	f.TTLSeconds = sec.limitTTL(r.version)
 	f.Position = r.position
-	f.NotFinal = mayChange
+	f.NotFinal = notFinal
 	f.Lag = sec.freshness.Lag(p)
 	return f, nil
 }
@@ -74,7 +74,7 @@ func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZer
 // advanceLogClock appends a BARRIER if a read asks for an instant (o.At) that the log clock of an idle partition has
 // not passed. For any other read it does nothing.
 func (sec *Secrets) advanceLogClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if sec.notFinal(o, sec.parts.Head(p)) && sec.parts.Idle(p) >= minClockAdvanceInterval {
+	if sec.notFinal(o, sec.partitions.Head(p)) && sec.partitions.Idle(p) >= minClockAdvanceInterval {
 		_, _ = sec.appender.Barrier(ctx, p)
 	}
 }
@@ -87,7 +87,7 @@ func (sec *Secrets) notFinal(o dsv.ReadOptions, head meta.Head) bool {
 
 // versionLookup returns a lookup of the version that o asks for.
 func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) func(store.Txn) (match, error) {
-	p := sec.parts.PartitionOf(path.NS)
+	p := sec.partitions.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
 		switch {
@@ -104,7 +104,7 @@ func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) 
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
 		case !ok:
-			m.err = absenceExplainer{sec.db, sec.parts, s}.explain(tx, errNotFound, path, o.At)
+			m.err = absenceExplainer{sec.db, sec.partitions, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:
 			m.err = errDestroyed
 		case m.version.Deleted != nil:
@@ -120,7 +120,7 @@ func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) 
 // public number that callers see, that number does not start again after a purge.
 func (sec *Secrets) storedVersionLookup(path dsv.Path, number uint64) func(store.Txn) (match, error) {
 	return func(tx store.Txn) (match, error) {
-		v, ok, err := meta.LookupVersion(tx, sec.parts.PartitionOf(path.NS), path, number)
+		v, ok, err := meta.LookupVersion(tx, sec.partitions.PartitionOf(path.NS), path, number)
 		switch {
 		case !ok:
 			return match{err: errNotFound}, err

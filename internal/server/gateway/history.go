@@ -22,7 +22,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(path.NS), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.partitions.PartitionOf(path.NS), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
@@ -38,7 +38,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		Position:  pos,
 	}
 	now := time.Now().UnixMicro()
-	conf := sec.parts.ConfigOf(pos.Partition)
+	conf := sec.partitions.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describeVersion(v.At(now))
 		out.Versions[i].Stolen = sec.isExposed(v.CompromisedShards)
@@ -47,7 +47,7 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.CompromisedBeforeDestroy)
 		collectAuthors(out.Authors, out.Versions[i])
 	}
-	return out, sec.resolveAuthorNames(sec.parts.PartitionOf(path.NS), out.Authors)
+	return out, sec.resolveAuthorNames(sec.partitions.PartitionOf(path.NS), out.Authors)
 }
 
 // exposureOf rates a version by how many of its shards are compromised. It returns "" below meta.ExposureLevel, where
@@ -143,7 +143,7 @@ func chargeVersions(s *Session) func(meta.Version) error {
 			return nil
 		}
 		charged = v.Number
-		return s.Reserve(versionBytes + intervalBytes*len(v.Intervals))
+		return s.Charge(versionBytes + intervalBytes*len(v.Intervals))
 	}
 }
 
@@ -154,10 +154,10 @@ func (sec *Secrets) readVersions(
 ) (list []meta.Version, _ dsv.Position, _ error) {
 	charge := chargeVersions(s)
 	lookup := func(tx store.Txn) (m match, err error) {
-		list, err = meta.History(tx, sec.parts.PartitionOf(path.NS), path, charge)
+		list, err = meta.History(tx, sec.partitions.PartitionOf(path.NS), path, charge)
 		if err != nil || len(list) == 0 {
 			list = nil // A part of the list would lack the newest version.
-			m.err = absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)
+			m.err = absenceExplainer{sec.db, sec.partitions, s}.notFound(tx, path)
 		}
 		return m, err
 	}

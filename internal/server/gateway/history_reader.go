@@ -18,16 +18,16 @@ import (
 
 // HistoryReader answers queries about the past of a whole namespace, by the rules of package history. It reads no value.
 type HistoryReader struct {
-	parts *replica.Partitions
-	clock *replica.LogClock
+	partitions *replica.Partitions
+	clock      *replica.LogClock
 
 	secrets *Secrets
 }
 
 func newHistoryReader(cfg Config, secrets *Secrets) *HistoryReader {
 	return &HistoryReader{
-		parts: cfg.Partitions,
-		clock: cfg.Clock,
+		partitions: cfg.Partitions,
+		clock:      cfg.Clock,
 
 		secrets: secrets,
 	}
@@ -51,7 +51,7 @@ func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv
 			if out.Entries[i].AuthorName, err = scan.cachedAuthorName(e.Author); err != nil {
 				return err
 			}
-			if err := s.Reserve(intervalBytes * len(e.Changes)); err != nil {
+			if err := s.Charge(intervalBytes * len(e.Changes)); err != nil {
 				return err
 			}
 		}
@@ -69,7 +69,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 		}
 		out = dsv.RollbackPlan{Namespace: ns.String(), At: dsv.Time{Time: o.At}, Steps: []dsv.RollbackStep{}}
 		out.Partial = !scan.session.Can(OnNamespace(auth.List, ns))
-		inherited, err := meta.EffectiveLimits(scan.tx, h.parts.Count(), ns)
+		inherited, err := meta.EffectiveLimits(scan.tx, h.partitions.Count(), ns)
 		if err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 				return false, nil
 			}
 			out.Steps = append(out.Steps, step)
-			return true, s.Reserve(versionBytes)
+			return true, s.Charge(versionBytes)
 		})
 	})
 	out.Position = position
@@ -111,7 +111,7 @@ func (h *HistoryReader) scan(
 	}
 	ctx, cancel := h.secrets.withTimeout(ctx)
 	defer cancel()
-	fresh, err := h.secrets.waitFresh(ctx, h.parts.PartitionOf(ns), consistency, from)
+	fresh, err := h.secrets.waitFresh(ctx, h.partitions.PartitionOf(ns), consistency, from)
 	if err != nil {
 		return dsv.Position{}, err
 	}
@@ -138,7 +138,7 @@ type historyScan struct {
 }
 
 func newHistoryScan(sec *Secrets, s *Session, tx store.Txn, ns dsv.Namespace) *historyScan {
-	p := sec.parts.PartitionOf(ns)
+	p := sec.partitions.PartitionOf(ns)
 	return &historyScan{
 		secrets: sec, session: s, tx: meta.InOrder(tx), ns: ns, partition: p, now: time.Now(),
 		untouched: meta.Untouched{Partition: p}, names: map[string]string{},
@@ -194,7 +194,7 @@ func (h *historyScan) fillPage(page *history.Page) error {
 			secrets = secrets[:0]
 		case len(secrets) > charged:
 			charged++
-			err = h.session.Reserve(namedRowBytes)
+			err = h.session.Charge(namedRowBytes)
 		}
 		return true, err
 	})
@@ -234,7 +234,7 @@ func (h *historyScan) charge() func(meta.Version) error {
 			return nil
 		}
 		h.charged = size
-		return h.session.Reserve(more)
+		return h.session.Charge(more)
 	}
 }
 
@@ -289,9 +289,9 @@ func (h *historyScan) secret(path dsv.Path, row *metapb.SecretRow, inherited *me
 			return s, err
 		}
 	}
-	absence, err := meta.NewTracker(h.secrets.parts.Count()).AbsenceAt(h.tx, path, at.UnixMicro())
+	absence, err := meta.NewTracker(h.secrets.partitions.Count()).AbsenceAt(h.tx, path, at.UnixMicro())
 	s.Gone = absence.Gone
-	s.MovedTo = absenceExplainer{h.secrets.db, h.secrets.parts, h.session}.visibleName(absence.To)
+	s.MovedTo = absenceExplainer{h.secrets.db, h.secrets.partitions, h.session}.visibleName(absence.To)
 	return s, err
 }
 

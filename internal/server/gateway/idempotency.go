@@ -48,14 +48,14 @@ func (sec *Secrets) valueToCompare(ctx context.Context, s *Session, path dsv.Pat
 	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
 	defer cancel()
 	got, err := sec.read(ctx, &query{
-		path:      path,
-		session:   s,
-		verb:      auth.Read,
-		lookup:    sec.storedVersionLookup(path, version),
-		needValue: true,
-		fresh:     true,
-		reserve:   s.ChargeMemory,
-		purpose:   dsv.AuditCompare,
+		path:         path,
+		session:      s,
+		verb:         auth.Read,
+		lookup:       sec.storedVersionLookup(path, version),
+		needValue:    true,
+		fresh:        true,
+		chargeMemory: s.ChargeMemory,
+		purpose:      dsv.AuditCompare,
 	})
 	if dsv.KindOf(err) == dsv.KindTooMany {
 		return dsv.Secret{}, err

@@ -25,7 +25,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	p := sec.parts.PartitionOf(ns)
+	p := sec.partitions.PartitionOf(ns)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
 		s, err = sec.authn.reauthorize(ctx, s, access)
@@ -49,7 +49,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 			})
 			out.Names = append([]dsv.Name{}, lists.Map(names, sec.nameOf)...)
 			if o.SyncMarks && err == nil {
-				out.Moves, err = absenceExplainer{sec.db, sec.parts, s}.movesFrom(tx, ns, names)
+				out.Moves, err = absenceExplainer{sec.db, sec.partitions, s}.movesFrom(tx, ns, names)
 				for i, n := range names {
 					out.Names[i].Changed = n.Changed
 					out.Names[i].SyncMark = n.SyncMark
@@ -103,7 +103,7 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 	if o.Consistency != dsv.Local {
 		ends = sec.log.Ends(ctx)
 	}
-	for p := range dsv.Partition(sec.parts.Count()) {
+	for p := range dsv.Partition(sec.partitions.Count()) {
 		err := sec.health.CanRead(p)
 		if err == nil && o.Consistency != dsv.Local {
 			err = sec.waitLogEnd(ctx, p, ends)

@@ -26,10 +26,10 @@ var (
 
 // Logins issues, describes, renews and revokes short-lived tokens: those of logins, and children of other tokens.
 type Logins struct {
-	member    replica.Member
-	health    *health.Monitor
-	parts     *replica.Partitions
-	freshness *replica.Freshness
+	member     replica.Member
+	health     *health.Monitor
+	partitions *replica.Partitions
+	freshness  *replica.Freshness
 
 	authn        *Authenticator
 	loginService *login.Service
@@ -38,10 +38,10 @@ type Logins struct {
 
 func newLogins(cfg Config, authn *Authenticator) *Logins {
 	return &Logins{
-		member:    cfg.Member,
-		health:    cfg.Health,
-		parts:     cfg.Partitions,
-		freshness: cfg.Freshness,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		partitions: cfg.Partitions,
+		freshness:  cfg.Freshness,
 
 		authn:        authn,
 		loginService: cfg.Logins,
@@ -94,7 +94,7 @@ func (lg *Logins) RevokeSelf(ctx context.Context, s *Session) error {
 }
 
 func (lg *Logins) checkLoginLevel() error {
-	if lg.parts.Config().Level < auth.PolicyLevel {
+	if lg.partitions.Config().Level < auth.PolicyLevel {
 		return errLoginLevel
 	}
 	return nil

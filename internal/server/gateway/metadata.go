@@ -31,7 +31,7 @@ func (sec *Secrets) readMetadata(
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	p := sec.parts.PartitionOf(path.NS)
+	p := sec.partitions.PartitionOf(path.NS)
 	fresh, err := sec.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err != nil {
 		return out, err
@@ -39,7 +39,7 @@ func (sec *Secrets) readMetadata(
 	lookup := func(tx store.Txn) (match, error) {
 		row, _, err := meta.LookupSecret(tx, p, path)
 		if err != nil || !meta.Exists(row) {
-			return match{err: absenceExplainer{sec.db, sec.parts, s}.notFound(tx, path)}, err
+			return match{err: absenceExplainer{sec.db, sec.partitions, s}.notFound(tx, path)}, err
 		}
 		out, err = sec.metadataOf(tx, path, row)
 		if err == nil && readMore != nil {
@@ -52,13 +52,13 @@ func (sec *Secrets) readMetadata(
 		return dsv.Metadata{}, err
 	}
 	out.Position = r.position
-	out.Level = sec.parts.ConfigOf(p).Level
+	out.Level = sec.partitions.ConfigOf(p).Level
 	return out, nil
 }
 
 func (sec *Secrets) metadataOf(tx store.Txn, path dsv.Path, row *metapb.SecretRow) (dsv.Metadata, error) {
-	p := sec.parts.PartitionOf(path.NS)
-	inherited, err := meta.EffectiveLimits(tx, sec.parts.Count(), path.NS)
+	p := sec.partitions.PartitionOf(path.NS)
+	inherited, err := meta.EffectiveLimits(tx, sec.partitions.Count(), path.NS)
 	if err != nil {
 		return dsv.Metadata{}, err
 	}
@@ -115,7 +115,7 @@ func (sec *Secrets) withLabels(lookup func(store.Txn) (match, error)) func(store
 	return func(tx store.Txn) (match, error) {
 		m, err := lookup(tx)
 		if err == nil && m.version.Labeled {
-			m.labels, err = meta.LookupLabels(tx, sec.parts.PartitionOf(m.version.Path.NS), m.version.Path)
+			m.labels, err = meta.LookupLabels(tx, sec.partitions.PartitionOf(m.version.Path.NS), m.version.Path)
 		}
 		return m, err
 	}
@@ -148,7 +148,7 @@ func (sec *Secrets) Limits(
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(ns), o.Consistency, o.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.partitions.PartitionOf(ns), o.Consistency, o.MinPosition)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
@@ -166,11 +166,11 @@ func (sec *Secrets) appliedLimits(ns dsv.Namespace, pos dsv.Position) (dsv.Names
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		all, err := meta.EffectiveLimits(tx, sec.parts.Count(), ns)
+		all, err := meta.EffectiveLimits(tx, sec.partitions.Count(), ns)
 		if err != nil {
 			return dsv.NamespaceLimits{}, err
 		}
-		lock, err := meta.LockOver(tx, sec.parts.Count(), ns)
+		lock, err := meta.LockOver(tx, sec.partitions.Count(), ns)
 		return dsv.NamespaceLimits{
 			Namespace: ns.String(),
 			Limits:    limitsOf(own),

@@ -175,8 +175,8 @@ func (t *MountTable) awaitMembers(ctx context.Context, p dsv.Partition) {
 	const pollInterval = 10 * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
-	applied := dsv.Position{Partition: p, Offset: t.parts.Applied(p)}
-	lists.Parallel(t.parts.Config().Members, func(_ int, member dsv.NodeID) {
+	applied := dsv.Position{Partition: p, Offset: t.partitions.Applied(p)}
+	lists.Parallel(t.partitions.Config().Members, func(_ int, member dsv.NodeID) {
 		for member != t.member.Node && ctx.Err() == nil && t.isBehind(ctx, member, applied) {
 			sleep.For(ctx, pollInterval)
 		}

@@ -54,18 +54,18 @@ func pathOfMount(row *metapb.Mount) dsv.Namespace {
 }
 
 func (t *MountTable) mountPartition(ns dsv.Namespace) dsv.Partition {
-	return t.parts.PartitionOf(meta.MountHome(ns))
+	return t.partitions.PartitionOf(meta.MountHome(ns))
 }
 
 func (t *MountTable) hasMountLevel(ns dsv.Namespace) bool {
-	return t.parts.ConfigOf(t.mountPartition(ns)).Level >= meta.MountLevel
+	return t.partitions.ConfigOf(t.mountPartition(ns)).Level >= meta.MountLevel
 }
 
 // AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
 // It authorizes nobody, and asks no other node.
 func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
 	p := t.mountPartition(ns)
-	applied := t.parts.Applied(p) // This comes first, so that the snapshot is at least as new.
+	applied := t.partitions.Applied(p) // This comes first, so that the snapshot is at least as new.
 	if cached, ok := t.cache.Peek(ns); ok && cached.applied == applied {
 		return cached.mount, nil
 	}
@@ -130,9 +130,9 @@ func (t *MountTable) Mounts(ctx context.Context, s *Session, below string, consi
 			return nil
 		}
 		mounts = append(mounts, mountOf(row))
-		return s.Reserve(mountBytes + 3*(len(row.GetPath())+len(row.GetDescription())))
+		return s.Charge(mountBytes + 3*(len(row.GetPath())+len(row.GetDescription())))
 	}
-	for p := range dsv.Partition(t.parts.Count()) {
+	for p := range dsv.Partition(t.partitions.Count()) {
 		if tree != auth.Everything && p != t.mountPartition(tree.Namespace()) {
 			continue
 		}

@@ -18,13 +18,13 @@ import (
 
 // MountTable finds, enables, tunes and disables the mounts of Vault's clients.
 type MountTable struct {
-	member    replica.Member
-	log       *commitlog.Log
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	shards    *replica.Shards
-	freshness *replica.Freshness
+	member     replica.Member
+	log        *commitlog.Log
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	shards     *replica.Shards
+	freshness  *replica.Freshness
 
 	peers   *peer.Peers
 	rows    mountRows
@@ -56,13 +56,13 @@ type mountContents interface {
 func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 	cache, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts) // It fails only without a size.
 	return &MountTable{
-		member:    cfg.Member,
-		log:       cfg.Log,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		shards:    cfg.Shards,
-		freshness: cfg.Freshness,
+		member:     cfg.Member,
+		log:        cfg.Log,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		shards:     cfg.Shards,
+		freshness:  cfg.Freshness,
 
 		peers:   cfg.Peers,
 		rows:    secrets,

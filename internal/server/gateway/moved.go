@@ -28,7 +28,7 @@ func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *
 	if s.Direct != nil { // This node need not hold the copy, and asks no other.
 		read.Consistency = dsv.Index
 	}
-	fresh, err := sec.waitFresh(ctx, sec.parts.PartitionOf(to.NS), read.Consistency, read.MinPosition)
+	fresh, err := sec.waitFresh(ctx, sec.partitions.PartitionOf(to.NS), read.Consistency, read.MinPosition)
 	if err != nil {
 		return nil, err
 	}

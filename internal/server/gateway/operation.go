@@ -22,7 +22,7 @@ var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 func (sec *Secrets) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	if int(t.Partition) >= sec.parts.Count() {
+	if int(t.Partition) >= sec.partitions.Count() {
 		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
 	}
 	if err := sec.health.CanRead(t.Partition); err != nil {

@@ -20,7 +20,7 @@ func (a *AccessAdmin) ListPolicy(_ context.Context, s *Session, after string) (_
 	if err := a.authorizeAndReserve(s, 4*policyPageSize); err != nil {
 		return dsv.Policy{}, "", err
 	}
-	policy := a.parts.Tokens().Policy()
+	policy := a.partitions.Tokens().Policy()
 	list := dsv.Policy{Roles: []dsv.Role{}, Issuers: []dsv.Issuer{}, Bindings: []dsv.Binding{}}
 	page := &policyPage{after: after}
 	// The cursors ascend, because a blank sorts before every character of a name.
@@ -65,7 +65,7 @@ func addToPage[T any](page *policyPage, list *[]T, cursor string, describe func(
 
 // HasIssuer reports whether this node knows an issuer of that name. That is no secret: a refused login reveals it too.
 func (a *AccessAdmin) HasIssuer(name string) bool {
-	return a.parts.Tokens().Policy().IssuerNamed(name) != nil
+	return a.partitions.Tokens().Policy().IssuerNamed(name) != nil
 }
 
 // HasEndToEndIssuer reports whether JWTs with these claims are for an end-to-end issuer. That is no secret: a refused
@@ -74,7 +74,7 @@ func (a *AccessAdmin) HasEndToEndIssuer(iss, audience string) (bool, error) {
 	if err := a.health.CanAuthenticate(); err != nil {
 		return false, err
 	}
-	for _, i := range a.parts.Tokens().Policy().Issuers() {
+	for _, i := range a.partitions.Tokens().Policy().Issuers() {
 		if i.EndToEnd && i.Issuer == iss && i.Audience == audience {
 			return true, nil
 		}
@@ -84,5 +84,5 @@ func (a *AccessAdmin) HasEndToEndIssuer(iss, audience string) (bool, error) {
 
 // HasBinding reports whether this node knows a binding. Nobody may learn that before a JWT's signature is verified.
 func (a *AccessAdmin) HasBinding(issuer, name string) bool {
-	return a.parts.Tokens().Policy().BindingNamed(issuer, name) != nil
+	return a.partitions.Tokens().Policy().BindingNamed(issuer, name) != nil
 }

@@ -82,7 +82,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 		v, _ := c.Newest(0, guarded)
 		shardsFor := func(token dsv.Secret, q replica.FetchRequest) (shards int) {
 			q.Set, q.Version = v.ShareSet, v.Number
-			g := n.Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Caller: c.Signer(token), Verbs: auth.Read})
+			g := n.Peers.Gather(ctx, c.Members()[1:], q, peer.Proof{Signer: c.Signer(token), Verbs: auth.Read})
 			defer g.Close()
 			g.More(4)
 			for r, ok := g.Next(ctx, time.Second); ok; r, ok = g.Next(ctx, time.Second) {
@@ -105,7 +105,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 			t.Fatal("the control topic does not lag")
 		}
 		for _, q := range []replica.FetchRequest{
-			{Path: guarded}, {Path: guarded, Local: true}, {Path: guarded, Mounts: true}, {Path: guarded, EndToEnd: true}, {Path: path("K")},
+			{Path: guarded}, {Path: guarded, ShardOnly: true}, {Path: guarded, Mounts: true}, {Path: guarded, EndToEnd: true}, {Path: path("K")},
 		} {
 			if got := shardsFor(c.Token, q); got != 0 {
 				t.Errorf("%d holders give their shard for %+v", got, q)
@@ -157,7 +157,7 @@ func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 				if row.op != nil {
 					q.Msg.Ops[0] = row.op
 					encoded, _ := proto.Marshal(q.Msg)
-					q.Prepare = meta.ReadPrepare(encoded)
+					q.Prepare = meta.DecodePrepare(encoded)
 				}
 				if _, err := shards.Prepare(ctx, q); dsv.CodeOf(err) != want {
 					t.Errorf("%s, end-to-end %v: %v, want %q", row.what, endToEnd, err, want)

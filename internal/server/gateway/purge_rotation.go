@@ -29,8 +29,8 @@ func (sec *Secrets) runWithRotationRecords(
 	}
 	written, position, err := sec.transact(ctx, s, req, compare)
 	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.repeatsRotationRecordPurge(s, req.NS, ops) {
-		p := sec.parts.PartitionOf(req.NS)
-		position = dsv.Position{Partition: p, Offset: sec.parts.Applied(p)}
+		p := sec.partitions.PartitionOf(req.NS)
+		position = dsv.Position{Partition: p, Offset: sec.partitions.Applied(p)}
 		written = lists.Map(ops, func(op dsv.Op) dsv.Written {
 			return dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Unchanged: true, Position: position}
 		})
@@ -47,7 +47,7 @@ func (sec *Secrets) runWithRotationRecords(
 // attached to the secret.
 func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
 	err = sec.db.View(func(tx store.Txn) error {
-		labels, err := meta.LookupLabels(tx, sec.parts.PartitionOf(secret.NS), secret)
+		labels, err := meta.LookupLabels(tx, sec.partitions.PartitionOf(secret.NS), secret)
 		if record, found = attachment.RotationRecordOf(secret, labels); !found {
 			return err
 		}
@@ -131,7 +131,7 @@ func (sec *Secrets) repeatsRotationRecordPurge(s *Session, ns dsv.Namespace, ops
 	}
 	arePurged, err := replica.Read(sec.db, func(tx store.Txn) (bool, error) {
 		for _, path := range paths {
-			absence, err := meta.NewTracker(sec.parts.Count()).Absence(tx, path)
+			absence, err := meta.NewTracker(sec.partitions.Count()).Absence(tx, path)
 			if err != nil || absence.Gone != dsv.GonePurged {
 				return false, err
 			}

@@ -25,9 +25,9 @@ type query struct {
 	fresh     bool                           // this node's state is recent enough; else the holders must confirm it
 	mounts    bool                           // it is about the mounts that begin with the namespace, and not about its secrets
 
-	reserve    func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
-	minTransit int                   // the least that the read counts against maxTransit, in bytes
-	onlySize   int                   // if positive, only a value of this padded size is combined
+	chargeMemory func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
+	minTransit   int                   // the least that the read counts against maxTransit, in bytes
+	onlySize     int                   // if positive, only a value of this padded size is combined
 
 	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
 	ignoreStaged bool        // the answer may lack writes whose decision no holder that answers has applied
@@ -85,10 +85,10 @@ type quorumRead struct {
 	holders   []dsv.NodeID
 	k         int
 
-	match    match
-	offset   int64 // of the snapshot in which match was found; the response reports it
-	applied  int64 // what was applied here just before that snapshot, so at most offset; holders are compared with it
-	reserved int   // bytes of value that were charged to the caller
+	match   match
+	offset  int64 // of the snapshot in which match was found; the response reports it
+	applied int64 // what was applied here just before that snapshot, so at most offset; holders are compared with it
+	charged int   // bytes of value that were charged to the caller
 
 	request   replica.FetchRequest // what the holders were asked in this round
 	gathering *peer.Gathering
@@ -119,7 +119,7 @@ const maxSmallShard = 4 << 10
 // The first lookup only guesses which shards to ask for, so that one round trip can bring both the shards and the
 // confirmation. See quorumRead.confirm for when it is repeated.
 func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
-	p := sec.parts.PartitionOf(q.path.NS)
+	p := sec.partitions.PartitionOf(q.path.NS)
 	err := sec.health.CanRead(p)
 	// A node that may have missed a revocation refuses lists, histories and watches. The verb read is exempt: a value
 	// needs other holders, which authorize the caller themselves, and any node may answer a HEAD alone.
@@ -129,20 +129,20 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	if q.path.Extended() && sec.parts.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
+	if q.path.Extended() && sec.partitions.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
 		return result{}, request.ErrLevel
 	}
 	if _, err := sec.authn.reauthorize(ctx, q.session, q.access()); err != nil { // The request may have waited for an offset.
 		return result{}, err
 	}
-	holders, err := sec.parts.Holders(q.path.NS)
+	holders, err := sec.partitions.Holders(q.path.NS)
 	if err != nil {
 		return result{}, err
 	}
 	r := sec.newQuorumRead(q, holders)
 	defer r.close()
 	if q.session.Direct != nil {
-		return r.runLocal(ctx)
+		return r.runEndToEnd(ctx)
 	}
 	if q.path.Key.IsZero() && !q.fresh {
 		r.applied = noLookupYet // A scan can take long, so it is done once, when the holders have answered.
@@ -170,7 +170,7 @@ func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 	return &quorumRead{
 		secrets:      sec,
 		q:            q,
-		partition:    sec.parts.PartitionOf(q.path.NS),
+		partition:    sec.partitions.PartitionOf(q.path.NS),
 		holders:      holders,
 		k:            sec.member.Quorum.K,
 		confirmation: confirmation{confirmed: q.fresh, decidedOffset: -1, staged: stagedWrites{}},
@@ -188,7 +188,7 @@ func (r *quorumRead) close() {
 
 // lookup evaluates the query on a new snapshot.
 func (r *quorumRead) lookup(ctx context.Context) error {
-	r.applied = r.secrets.parts.Applied(r.partition)
+	r.applied = r.secrets.partitions.Applied(r.partition)
 	queue := r.q.session.Caller.Account
 	freeScans := 0
 	switch {
@@ -215,12 +215,12 @@ func (r *quorumRead) lookup(ctx context.Context) error {
 
 // chargeMemory charges the caller for the matched value, as far as an earlier lookup has not done so.
 func (r *quorumRead) chargeMemory() error {
-	more := r.match.version.PaddedSize - r.reserved
-	if more <= 0 || r.q.reserve == nil || !r.needsShards() {
+	more := r.match.version.PaddedSize - r.charged
+	if more <= 0 || r.q.chargeMemory == nil || !r.needsShards() {
 		return nil
 	}
-	r.reserved += more
-	return r.q.reserve(memoryPerValueByte * more)
+	r.charged += more
+	return r.q.chargeMemory(memoryPerValueByte * more)
 }
 
 // needsShards reports whether the answer has a value to combine.

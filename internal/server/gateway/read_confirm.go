@@ -71,7 +71,7 @@ func (r *quorumRead) hasEnoughReplies(began time.Time) bool {
 // waits for one barrier instead. It also needs a barrier if this node has applied a holder change since
 // they were asked, because the answer of a replaced store proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
-	simple := len(r.staged) == 0 && r.decidedOffset <= r.applied
+	nothingNew := len(r.staged) == 0 && r.decidedOffset <= r.applied
 	switch err := r.catchUp(ctx); {
 	case errors.Is(err, errPending):
 		r.confirmed = true // A comparison makes no use of a pending result, so any state will do.
@@ -82,7 +82,7 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	}
 	r.confirmed = true
 	r.pending = r.pending || !r.toleratesFalseReply()
-	if simple && r.secrets.parts.Applied(r.partition) == r.applied {
+	if nothingNew && r.secrets.partitions.Applied(r.partition) == r.applied {
 		return nil // nothing was applied since the lookup
 	}
 	return r.refreshMatch(ctx)
@@ -98,8 +98,8 @@ func (r *quorumRead) catchUp(ctx context.Context) error {
 		clear(r.staged)
 	}
 	// A partition of a closed log decides nothing more.
-	known := !r.stagedTruncated && (r.secrets.parts.LogClosed(r.partition) || r.awaitDecisions(ctx))
-	if known && r.secrets.parts.Head(r.partition).HoldersChangedAt == r.holdersChangedAt {
+	known := !r.stagedTruncated && (r.secrets.partitions.LogClosed(r.partition) || r.awaitDecisions(ctx))
+	if known && r.secrets.partitions.Head(r.partition).HoldersChangedAt == r.holdersChangedAt {
 		return nil
 	}
 	return r.barrier(ctx)
@@ -139,12 +139,12 @@ func (r *quorumRead) limitWait(ctx context.Context, limit time.Duration) (contex
 // waitDecided waits until this node has applied the largest offset that a holder has named. A dishonest holder may name
 // an offset that no log has, so after a short wait it falls back to a barrier, which proves just as much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
-	if r.secrets.parts.Applied(r.partition) >= r.decidedOffset {
+	if r.secrets.partitions.Applied(r.partition) >= r.decidedOffset {
 		return nil
 	}
 	short, cancel := r.limitWait(ctx, appliedWait)
 	defer cancel()
-	err := r.secrets.parts.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decidedOffset})
+	err := r.secrets.partitions.WaitApplied(short, dsv.Position{Partition: r.partition, Offset: r.decidedOffset})
 	switch {
 	case err == nil, errors.Is(err, replica.ErrStopped):
 		return err
@@ -172,11 +172,11 @@ func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
 
 func (r *quorumRead) awaitDecision(ctx context.Context, t dsv.TxID) bool {
 	for {
-		next := dsv.Position{Partition: r.partition, Offset: r.secrets.parts.Applied(r.partition) + 1}
+		next := dsv.Position{Partition: r.partition, Offset: r.secrets.partitions.Applied(r.partition) + 1}
 		if s, err := r.secrets.lookupTx(t); err != nil || s.State != meta.TxNone {
 			return err == nil
 		}
-		if ctx.Err() != nil || r.secrets.parts.WaitApplied(ctx, next) != nil {
+		if ctx.Err() != nil || r.secrets.partitions.WaitApplied(ctx, next) != nil {
 			return false
 		}
 	}

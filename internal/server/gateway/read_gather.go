@@ -16,8 +16,8 @@ func (r *quorumRead) sendRequests(ctx context.Context) {
 	r.close() // the round before, if there was one
 	r.auditFetch(nil)
 	clear(r.shards.states)
-	r.holdersChangedAt = r.secrets.parts.Head(r.partition).HoldersChangedAt
-	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
+	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
+	req := replica.FetchRequest{Path: r.q.path, ShardOnly: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
 	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero())
 	if r.wantsValue() {
 		req.Set = r.match.shareSet()
@@ -65,16 +65,16 @@ func (r *quorumRead) handleReply(reply peer.Reply) {
 		r.gathering.More(1)
 		return
 	}
-	answer := reply.Response
+	response := reply.Response
 	if !r.confirmed {
-		r.countReply(answer)
+		r.countReply(response)
 	}
-	found := r.shards.add(r.secrets.member.Quorum, &r.match.version, reply.Rank, answer.State, answer.Shard)
-	if found != answer.State {
+	shardState := r.shards.add(r.secrets.member.Quorum, &r.match.version, reply.Rank, response.State, response.Shard)
+	if shardState != response.State {
 		r.secrets.logBadShard(reply.Node, r.q.path)
 	}
-	withheld := found == state.ShardNotAsked && !r.request.Set.IsZero() // The holder cannot write its audit log.
-	if found.Lost() || withheld {
+	withheld := shardState == state.ShardNotAsked && !r.request.Set.IsZero() // The holder cannot write its audit log.
+	if shardState.Lost() || withheld {
 		r.gathering.More(1)
 	}
 }
@@ -88,19 +88,19 @@ func (sec *Secrets) logBadShard(holder dsv.NodeID, path dsv.Path) {
 // accept reports whether a reply counts. It records what even a rejected reply reveals: that the log goes
 // further than this node has applied, or why the holder failed.
 func (r *quorumRead) accept(reply peer.Reply) bool {
-	answer := reply.Response
-	newerLog := max(answer.Decided, answer.HoldersChangedAt) >= r.secrets.log.FirstOffset()+dsv.LogPlaces
+	response := reply.Response
+	newerLog := max(response.Decided, response.HoldersChangedAt) >= r.secrets.log.FirstOffset()+dsv.LogPlaces
 	if newerLog {
 		r.aheadErr = errLogRebuilt
 	} else {
 		// This holds for an unknown store too: this node may just not have applied its JOIN yet.
-		r.decidedOffset = max(r.decidedOffset, answer.Decided, answer.HoldersChangedAt)
+		r.decidedOffset = max(r.decidedOffset, response.Decided, response.HoldersChangedAt)
 		if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
 			r.aheadErr = errDivergedAt(reply.Node)
 		}
 	}
 	if reply.Err == nil {
-		if r.confirmed || !newerLog && r.secrets.parts.IsCurrentStore(r.partition, reply.Node, answer.Store) {
+		if r.confirmed || !newerLog && r.secrets.partitions.IsActiveStore(r.partition, reply.Node, response.Store) {
 			return true
 		}
 	}

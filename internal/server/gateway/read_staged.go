@@ -127,7 +127,7 @@ func (r *quorumRead) explainBarrierError(ctx context.Context, err error) error {
 	}
 	e := *dsv.AsError(err)
 	writes, _ := replica.Read(r.secrets.db, r.staged.undecided) // Without them, the text is only less exact.
-	if len(writes) == 0 || r.secrets.parts.Applied(r.partition) < r.decidedOffset {
+	if len(writes) == 0 || r.secrets.partitions.Applied(r.partition) < r.decidedOffset {
 		e.Detail = hintMayBeStale
 		return &e
 	}

@@ -144,7 +144,7 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 		}
 		shard := replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Version: v.Number}
 		c.Eventually(time.Minute, func() error { // the write has waited only for w holders
-			if got := fetch(liar, peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}, shard); got[254] > 0 {
+			if got := fetch(liar, peer.Proof{Signer: c.Signer(c.Token), Verbs: auth.Read}, shard); got[254] > 0 {
 				return errors.New("a holder has no shard yet")
 			}
 			return nil
@@ -154,11 +154,11 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 			proof peer.Proof
 			want  dsv.Kind
 		}{
-			"list, said to be list":       {liar, peer.Proof{Caller: c.Signer(reader), Verbs: auth.List}, dsv.KindDenied},
-			"list, said to be read":       {liar, peer.Proof{Caller: c.Signer(reader), Verbs: auth.Read}, dsv.KindDenied},
-			"no verb at all":              {liar, peer.Proof{Caller: c.Signer(c.Token)}, dsv.KindInternal},
-			"revoked, at an old revision": {liar, peer.Proof{Caller: c.Signer(gone), Verbs: auth.Read, Revision: 1}, dsv.KindUnauthenticated},
-			"another namespace":           {liar, peer.Proof{Caller: c.Signer(away), Verbs: auth.Read}, dsv.KindDenied},
+			"list, said to be list":       {liar, peer.Proof{Signer: c.Signer(reader), Verbs: auth.List}, dsv.KindDenied},
+			"list, said to be read":       {liar, peer.Proof{Signer: c.Signer(reader), Verbs: auth.Read}, dsv.KindDenied},
+			"no verb at all":              {liar, peer.Proof{Signer: c.Signer(c.Token)}, dsv.KindInternal},
+			"revoked, at an old revision": {liar, peer.Proof{Signer: c.Signer(gone), Verbs: auth.Read, Revision: 1}, dsv.KindUnauthenticated},
+			"another namespace":           {liar, peer.Proof{Signer: c.Signer(away), Verbs: auth.Read}, dsv.KindDenied},
 			"no token":                    {liar, peer.Proof{Verbs: auth.Read}, dsv.KindUnauthenticated},
 		} {
 			got := fetch(x.from, x.proof, shard)
@@ -172,7 +172,7 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 				t.Errorf("%s: %v, want only kind %d", name, got, x.want)
 			}
 		}
-		if got := fetch(liar, peer.Proof{Caller: c.Signer(reader), Verbs: auth.History}, replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Version: v.Number, Probe: true}); got[254] != 4 {
+		if got := fetch(liar, peer.Proof{Signer: c.Signer(reader), Verbs: auth.History}, replica.FetchRequest{Path: path("K"), Set: v.ShareSet, Version: v.Number, Probe: true}); got[254] != 4 {
 			t.Errorf("a probe for who may see the history: %v", got)
 		}
 
@@ -188,23 +188,23 @@ func TestHoldersAuthorizeTheCaller(t *testing.T) {
 		prepare := func(from *core.Node, p peer.Proof, kind metapb.OpKind) error {
 			q := h.PrepareRequest(to)
 			q.Msg.Gateway, q.Msg.Ops[0].Kind = string(from.ID), kind
-			q.Msg.Caller = cmp.Or(as, "token:"+p.Caller.ID)
+			q.Msg.Caller = cmp.Or(as, "token:"+p.Signer.ID)
 			b, err := proto.Marshal(q.Msg)
 			c.Must(err)
-			q.Prepare = meta.ReadPrepare(b)
+			q.Prepare = meta.DecodePrepare(b)
 			done := make(chan error, 1)
 			from.Peers.Prepare(ctx, c.Nodes[to].ID, q, p, func(_ *metapb.Ack, err error) { done <- err })
 			return <-done
 		}
 		writer, _ := c.Grant("updater", auth.Update, "app")
 		c.Eventually(time.Minute, func() error { _, err := c.Nodes[to].Gateway.Auth.Authenticate(ctx, writer); return err })
-		kind(t, "update only, for a put", prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.Update}, metapb.OpKind_PUT), dsv.KindDenied)
-		kind(t, "revoked", prepare(liar, peer.Proof{Caller: c.Signer(gone), Verbs: auth.AllVerbs}, metapb.OpKind_PUT), dsv.KindUnauthenticated)
-		kind(t, "an unknown kind", prepare(liar, peer.Proof{Caller: c.Signer(c.Token)}, 77), dsv.KindInvalid)
+		kind(t, "update only, for a put", prepare(liar, peer.Proof{Signer: c.Signer(writer), Verbs: auth.Update}, metapb.OpKind_PUT), dsv.KindDenied)
+		kind(t, "revoked", prepare(liar, peer.Proof{Signer: c.Signer(gone), Verbs: auth.AllVerbs}, metapb.OpKind_PUT), dsv.KindUnauthenticated)
+		kind(t, "an unknown kind", prepare(liar, peer.Proof{Signer: c.Signer(c.Token)}, 77), dsv.KindInvalid)
 		as = "token:" + c.Signer(c.Token).ID
-		kind(t, "in another caller's name", prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE), dsv.KindInvalid)
+		kind(t, "in another caller's name", prepare(liar, peer.Proof{Signer: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE), dsv.KindInvalid)
 		as = ""
-		if err := prepare(liar, peer.Proof{Caller: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE); err != nil {
+		if err := prepare(liar, peer.Proof{Signer: c.Signer(writer), Verbs: auth.AllVerbs}, metapb.OpKind_UPDATE); err != nil {
 			t.Errorf("what it may: %v", err)
 		}
 		if n := c.Nodes[to].Rep.Inspector.Stats().Staged; n != 1 {

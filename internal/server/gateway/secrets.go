@@ -17,17 +17,17 @@ import (
 // Secrets reads, lists and writes secrets and their metadata. The other parts of a gateway that need the data of a
 // namespace read it through Secrets, so that every read is confirmed by the same protocol.
 type Secrets struct {
-	member    replica.Member
-	log       *commitlog.Log
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	appender  *replica.Appender
-	shards    *replica.Shards
-	identity  *replica.StoreIdentity
-	sync      *replica.SyncMonitor
-	freshness *replica.Freshness
-	clock     *replica.LogClock
+	member     replica.Member
+	log        *commitlog.Log
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	appender   *replica.Appender
+	shards     *replica.Shards
+	identity   *replica.StoreIdentity
+	sync       *replica.SyncMonitor
+	freshness  *replica.Freshness
+	clock      *replica.LogClock
 
 	authn   *Authenticator
 	peers   *peer.Peers
@@ -44,17 +44,17 @@ type Secrets struct {
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {
 	return &Secrets{
-		member:    cfg.Member,
-		log:       cfg.Log,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		appender:  cfg.Appender,
-		shards:    cfg.Shards,
-		identity:  cfg.Identity,
-		sync:      cfg.Sync,
-		freshness: cfg.Freshness,
-		clock:     cfg.Clock,
+		member:     cfg.Member,
+		log:        cfg.Log,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		appender:   cfg.Appender,
+		shards:     cfg.Shards,
+		identity:   cfg.Identity,
+		sync:       cfg.Sync,
+		freshness:  cfg.Freshness,
+		clock:      cfg.Clock,
 
 		authn:   authn,
 		peers:   cfg.Peers,

@@ -28,13 +28,13 @@ type Session struct {
 	level uint32 // of the cluster, which decides the form of accessors
 
 	// These serve to look up which names of a search may go into the audit log; see knownPrefix.
-	db    *replica.Database
-	parts *replica.Partitions
+	db         *replica.Database
+	partitions *replica.Partitions
 }
 
 // Charge calls ChargeMemory, if it is set, for an answer that is about to take so many bytes of memory. It fails if the
 // caller's quota has no room for them.
-func (s *Session) Reserve(bytes int) error {
+func (s *Session) Charge(bytes int) error {
 	if s.ChargeMemory == nil {
 		return nil
 	}
@@ -43,5 +43,5 @@ func (s *Session) Reserve(bytes int) error {
 
 // proof returns what a holder needs to check the caller's right to verbs for itself.
 func (s *Session) proof(verbs auth.Verb) peer.Proof {
-	return peer.Proof{Caller: s.Signer, Verbs: verbs, Revision: s.Caller.Revision, Reader: audit.CallerOf(s.Caller), Span: s.Span}
+	return peer.Proof{Signer: s.Signer, Verbs: verbs, Revision: s.Caller.Revision, Reader: audit.CallerOf(s.Caller), Span: s.Span}
 }

@@ -40,7 +40,7 @@ func (a *AccessAdmin) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	}
 	ctx, stop := context.WithTimeout(ctx, propagationTimeout)
 	defer stop()
-	members := append([]dsv.NodeID{}, a.parts.Config().Members...) // sorted
+	members := append([]dsv.NodeID{}, a.partitions.Config().Members...) // sorted
 	lists.Parallel(members, func(i int, m dsv.NodeID) {
 		if m == a.member.Node || a.awaitSettings(ctx, m, revision) {
 			members[i] = ""

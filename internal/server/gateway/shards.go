@@ -26,7 +26,7 @@ func (sec *Secrets) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	holders, err := sec.parts.Holders(path.NS)
+	holders, err := sec.partitions.Holders(path.NS)
 	if err != nil {
 		return out, err
 	}
@@ -56,7 +56,7 @@ func (sec *Secrets) shardsOf(
 	if err == nil {
 		defer release()
 	}
-	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}
+	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, ShardOnly: true}
 	if s.Direct != nil {
 		out.Holders = []dsv.HolderShard{sec.probeOwn(ctx, probe, holders)}
 		return out

@@ -27,12 +27,12 @@ var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 
 // Watcher reports which secrets have changed in a namespace, or in a tree of namespaces. It reads no value.
 type Watcher struct {
-	log       *commitlog.Log
-	health    *health.Monitor
-	db        *replica.Database
-	parts     *replica.Partitions
-	notifier  *replica.Notifier
-	freshness *replica.Freshness
+	log        *commitlog.Log
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	notifier   *replica.Notifier
+	freshness  *replica.Freshness
 
 	authn   *Authenticator
 	secrets *Secrets
@@ -41,12 +41,12 @@ type Watcher struct {
 
 func newWatcher(cfg Config, authn *Authenticator, secrets *Secrets) *Watcher {
 	return &Watcher{
-		log:       cfg.Log,
-		health:    cfg.Health,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		notifier:  cfg.Notifier,
-		freshness: cfg.Freshness,
+		log:        cfg.Log,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		notifier:   cfg.Notifier,
+		freshness:  cfg.Freshness,
 
 		authn:   authn,
 		secrets: secrets,
@@ -80,7 +80,7 @@ func (wt *Watcher) Watch(
 	}
 	ctx, cancel := context.WithTimeout(ctx, wt.timeout)
 	defer cancel()
-	p := wt.parts.PartitionOf(ns)
+	p := wt.partitions.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
 	reportedUntil := cmp.Or(request.Micros(asOf), time.Now().UnixMicro())
 	out.AsOf = dsv.TimeOf(reportedUntil)
@@ -109,7 +109,7 @@ func (wt *Watcher) Watch(
 		if !time.Now().After(deadline) {
 			continue
 		}
-		if wt.freshness.Lag(p) > 0 || wt.parts.LogClosed(p) { // Another node may know of more changes.
+		if wt.freshness.Lag(p) > 0 || wt.partitions.LogClosed(p) { // Another node may know of more changes.
 			return out, replica.ErrLogUnresponsive
 		}
 		out.Position = *from
@@ -131,7 +131,7 @@ func (wt *Watcher) Watch(
 	if err != nil {
 		return out, err
 	}
-	if err := s.Reserve(len(changed) * 4 * dsv.MaxKey); err != nil {
+	if err := s.Charge(len(changed) * 4 * dsv.MaxKey); err != nil {
 		return out, err
 	}
 	if s, err = wt.authn.reauthorize(ctx, s, access); err != nil { // The scan may have waited too.

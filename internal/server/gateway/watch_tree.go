@@ -62,21 +62,21 @@ type treeChange struct {
 func (w *treeWatch) begin(ctx context.Context) error {
 	w.cursor = request.TreeCursor{AsOf: time.Now().UnixMicro(), First: w.watcher.log.FirstOffset()}
 	ends := w.watcher.log.Ends(ctx)
-	for p := range dsv.Partition(w.watcher.parts.Count()) {
+	for p := range dsv.Partition(w.watcher.partitions.Count()) {
 		if err := w.watcher.health.CanRead(p); err != nil {
 			return err
 		}
 		if err := w.watcher.secrets.waitLogEnd(ctx, p, ends); err != nil && !w.watcher.freshness.Pulling(p) {
 			return err
 		}
-		w.cursor.Offsets = append(w.cursor.Offsets, w.watcher.parts.Applied(p))
+		w.cursor.Offsets = append(w.cursor.Offsets, w.watcher.partitions.Applied(p))
 	}
 	return nil
 }
 
 // resume waits until this node has reached a cursor, which another node may have returned.
 func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
-	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.parts.Count()); err != nil {
+	if w.cursor, err = request.ParseTreeCursor(cursor, w.watcher.partitions.Count()); err != nil {
 		return err
 	}
 	if w.cursor.First < w.watcher.log.FirstOffset() {
@@ -100,8 +100,8 @@ func (w *treeWatch) wait(ctx context.Context) error {
 			return err
 		}
 	}
-	for p := range dsv.Partition(w.watcher.parts.Count()) {
-		if w.watcher.freshness.Lag(p) > 0 || w.watcher.parts.LogClosed(p) { // Another node may know of more changes.
+	for p := range dsv.Partition(w.watcher.partitions.Count()) {
+		if w.watcher.freshness.Lag(p) > 0 || w.watcher.partitions.LogClosed(p) { // Another node may know of more changes.
 			return replica.ErrLogUnresponsive
 		}
 	}
@@ -114,11 +114,11 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 		return err
 	}
 	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
-	for p := range dsv.Partition(w.watcher.parts.Count()) {
+	for p := range dsv.Partition(w.watcher.partitions.Count()) {
 		if err := w.watcher.health.CanRead(p); err != nil {
 			return err
 		}
-		applied := w.watcher.parts.Applied(p)
+		applied := w.watcher.partitions.Applied(p)
 		if applied <= w.cursor.Offsets[p] && now < w.nextExpiry[p] {
 			continue
 		}
@@ -214,7 +214,7 @@ func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Names
 
 // response returns the changes that the caller may still see, since a scan may have waited.
 func (w *treeWatch) response(ctx context.Context) (dsv.TreeChanges, error) {
-	if err := w.session.Reserve(len(w.changes) * 8 * dsv.MaxKey); err != nil {
+	if err := w.session.Charge(len(w.changes) * 8 * dsv.MaxKey); err != nil {
 		return dsv.TreeChanges{}, err
 	}
 	s, err := w.watcher.authn.reauthorize(ctx, w.session, w.access)

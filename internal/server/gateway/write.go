@@ -25,7 +25,7 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
-	if err := request.CheckPositions(sec.parts.PartitionOf(ns), op); err != nil {
+	if err := request.CheckPositions(sec.partitions.PartitionOf(ns), op); err != nil {
 		return dsv.Written{}, err
 	}
 	req := sec.newRequest(s, ns, []dsv.Op{op}, m)
@@ -51,7 +51,7 @@ func (sec *Secrets) Batch(
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return dsv.BatchResult{}, err
 	}
-	if err := request.CheckPositions(sec.parts.PartitionOf(ns), ops...); err != nil {
+	if err := request.CheckPositions(sec.partitions.PartitionOf(ns), ops...); err != nil {
 		return dsv.BatchResult{}, err
 	}
 	if ops[0].Kind == dsv.OpGet {
@@ -65,7 +65,7 @@ func (sec *Secrets) Batch(
 // newRequest returns the transaction for ops. It drops the preconditions if the cluster's format level has none yet.
 // The proof names no verbs, because a holder derives them from the operations.
 func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
-	if sec.parts.ConfigOf(sec.parts.PartitionOf(ns)).Level < meta.ChecksLevel {
+	if sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level < meta.ChecksLevel {
 		m.Preconditions = nil
 	}
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
@@ -89,7 +89,7 @@ func (sec *Secrets) runAudited(
 func (sec *Secrets) transact(
 	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
 ) (_ []dsv.Written, _ dsv.Position, err error) {
-	defer func() { err = absenceExplainer{sec.db, sec.parts, s}.explainRejection(&req.Write, err) }()
+	defer func() { err = absenceExplainer{sec.db, sec.partitions, s}.explainRejection(&req.Write, err) }()
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	first, known, err := sec.runner.LookupIdempotencyKey(&req.Write)
@@ -182,7 +182,7 @@ func (sec *Secrets) findUnchanged(
 		return meta.Version{}, dsv.Position{}, nil
 	}
 	trims := func() bool {
-		trims, _ := replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, sec.parts.Count(), path) })
+		trims, _ := replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, sec.partitions.Count(), path) })
 		return trims // A store that cannot be read fails the write itself.
 	}
 	var got result

@@ -66,4 +66,4 @@ func (c sessionAdapter) Turn(ctx context.Context) (func(), error) {
 	return c.secrets.AcquireCPU(ctx, c.session)
 }
 
-func (c sessionAdapter) Reserve(bytes int) error { return c.session.Reserve(bytes) }
+func (c sessionAdapter) Reserve(bytes int) error { return c.session.Charge(bytes) }

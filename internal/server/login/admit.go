@@ -78,7 +78,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	if len(candidates) == 0 && len(unnamed) == 0 {
 		return admitted{{issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
 	}
-	chosen, err := choose(candidates, unnamed, t, s.parts.Config().Level)
+	chosen, err := choose(candidates, unnamed, t, s.partitions.Config().Level)
 	if err != nil {
 		return chosen, err
 	}

@@ -27,7 +27,7 @@ func (s *Service) Child(parent *auth.Signer, link auth.Link) (dsv.Secret, *auth.
 // withoutStaleEndorsements drops the signatures of stores that have been replaced. A token's text has room for only
 // some signatures, and could otherwise keep the stale ones and lose those that count.
 func (s *Service) withoutStaleEndorsements(chain auth.Chain) *auth.Chain {
-	stores := s.parts.SettledStores()
+	stores := s.partitions.SettledStores()
 	pass := chain.Pass.Bytes()
 	chain.Endorsements = slices.DeleteFunc(slices.Clone(chain.Endorsements), func(e auth.Endorsement) bool {
 		for _, store := range stores {

@@ -33,7 +33,7 @@ func (s *Service) Direct(key ed25519.PublicKey, address string) Direct {
 
 // Keys returns the sorted public keys of end-to-end issuers that may have signed a JWT.
 func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
-	policy := d.s.parts.Tokens().Policy()
+	policy := d.s.partitions.Tokens().Policy()
 	a, err := d.applicant(ctx, policy, q, nil)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (d Direct) Keys(ctx context.Context, q direct.Login) ([][]byte, error) {
 // Terms returns the pass that a JWT is good for. With an error, the result still names issuer, binding and caller, as
 // far as they are known.
 func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, error) {
-	settings := d.s.parts.Tokens()
+	settings := d.s.partitions.Tokens()
 	a, err := d.applicant(ctx, settings.Policy(), q, d.key)
 	if err != nil {
 		return direct.LoginTerms{}, err
@@ -70,7 +70,7 @@ func (d Direct) Terms(ctx context.Context, q direct.Login) (direct.LoginTerms, e
 	pass := bindings.pass(settings.Revision(), [ed25519.PublicKeySize]byte{})
 	pass.ExpiresMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
 	stores := map[dsv.NodeID][]byte{}
-	for member, store := range d.s.parts.SettledStores() {
+	for member, store := range d.s.partitions.SettledStores() {
 		stores[member] = store[:]
 	}
 	terms := bindings.terms()
@@ -91,10 +91,10 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	if !bytes.Equal(pass.Key[:], d.key) {
 		return nil, l, refusal(dsv.ReasonSignature, "the login token has another key than this connection")
 	}
-	if err := d.s.parts.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
+	if err := d.s.partitions.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
 		return nil, l, err
 	}
-	settings := d.s.parts.Tokens()
+	settings := d.s.partitions.Tokens()
 	q.Binding = "" // The pass names the bindings.
 	a, err := d.applicant(ctx, settings.Policy(), q, q.Pass)
 	if err != nil {

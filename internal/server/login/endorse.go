@@ -21,10 +21,10 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 	if err != nil {
 		return nil, err
 	}
-	if err := s.parts.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
+	if err := s.partitions.AwaitSettings(ctx, pass.SettingsRevision); err != nil {
 		return nil, err
 	}
-	settings := s.parts.Tokens()
+	settings := s.partitions.Tokens()
 	terms, err := s.termsOf(settings, pass)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 	if !ok {
 		return terms, errTermsChanged
 	}
-	if err := terms.CheckCombinable(s.parts.Config().Level); err != nil {
+	if err := terms.CheckCombinable(s.partitions.Config().Level); err != nil {
 		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the login token cannot add up: %v", err)
 	}
 	return terms, nil

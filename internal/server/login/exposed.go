@@ -151,7 +151,7 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		return nil
 	}
 	// A token that this node does not know yet would seem to be revoked.
-	if err := s.parts.AwaitSettings(ctx, page.GetSettings()); err != nil {
+	if err := s.partitions.AwaitSettings(ctx, page.GetSettings()); err != nil {
 		return err
 	}
 	s.exposed.writing.Lock()
@@ -196,11 +196,11 @@ func (s *Service) isExpiredOrRevoked(e exposure) bool {
 		_, err := s.callerOf(e.chain)
 		return err != nil
 	case e.Issuer != "":
-		policy := s.parts.Tokens().Policy()
+		policy := s.partitions.Tokens().Policy()
 		logout := policy.LogoutOf(e.Issuer, e.Name)
 		return policy.IssuerNamed(e.Issuer) == nil || logout != nil && logout.AtMicros >= e.SeenMicros
 	}
-	return !s.parts.Tokens().Has(e.Token)
+	return !s.partitions.Tokens().Has(e.Token)
 }
 
 // Exposed returns a finding for each end-to-end credential that a gateway has seen and that is still valid.

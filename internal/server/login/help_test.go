@@ -173,7 +173,7 @@ func (w *world) signer(token dsv.Secret) *auth.Signer {
 func (w *world) queryHolder(i int, signer *auth.Signer) error {
 	from := w.Nodes[(i+1)%len(w.Nodes)]
 	g := from.Peers.Gather(w.t.Context(), []dsv.NodeID{w.Nodes[i].ID},
-		replica.FetchRequest{Path: secret}, peer.Proof{Caller: signer, Verbs: auth.Read})
+		replica.FetchRequest{Path: secret}, peer.Proof{Signer: signer, Verbs: auth.Read})
 	defer g.Close()
 	g.More(1)
 	reply, answered := g.Next(w.t.Context(), time.Minute)

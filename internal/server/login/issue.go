@@ -19,7 +19,7 @@ const (
 // Login verifies a JWT, and returns a pass that at least k members have signed. The JWT's signature stays on this
 // node. With an error, the result still names issuer, binding and caller, as far as they are known.
 func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
-	settings := s.parts.Tokens()
+	settings := s.partitions.Tokens()
 	if err := s.RefuseEndToEndJWT(ctx, q.JWT); err != nil {
 		return dsv.Login{}, err
 	}
@@ -62,7 +62,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
 	l := describePass(settings, bindings.terms(), pass, t)
 	l.Token = chain.Text(fresh.Secret, s.member.Quorum.K)
-	l.Accessor = chain.AccessorTextAt(s.parts.Config().Level)
+	l.Accessor = chain.AccessorTextAt(s.partitions.Config().Level)
 	l.Expires, l.TTL = ExpiryAndTTL(pass.ExpiresMicros)
 	return l, nil
 }
@@ -79,10 +79,10 @@ func (s *Service) collectEndorsements(
 	ctx context.Context, action string, label proof.Label, message []byte,
 	call func(context.Context, dsv.NodeID) (*wire.Endorsement, error),
 ) ([]auth.Endorsement, error) {
-	stores := s.parts.SettledStores()
+	stores := s.partitions.SettledStores()
 	k := s.member.Quorum.K
 	q := quorum{need: k, want: k + auth.SpareEndorsements, action: action}
-	return callQuorum(ctx, s.parts.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
+	return callQuorum(ctx, s.partitions.Config().Members, q, func(ctx context.Context, member dsv.NodeID) (auth.Endorsement, error) {
 		response, err := call(ctx, member)
 		if err != nil {
 			return auth.Endorsement{}, err

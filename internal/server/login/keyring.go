@@ -37,10 +37,10 @@ var errFetching = errors.New("it has not answered yet")
 // keyring has the keys of the issuers. It fetches them at an issuer's first login and regularly from then on, and
 // keeps the last good set in the store.
 type keyring struct {
-	member replica.Member
-	health *health.Monitor
-	db     *replica.Database
-	parts  *replica.Partitions
+	member     replica.Member
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
 
 	tasks  *replica.Tasks
 	dialer dial.Func
@@ -70,10 +70,10 @@ type keySource struct {
 
 func newKeyring(cfg Config, tasks *replica.Tasks, logger *slog.Logger) *keyring {
 	return &keyring{
-		member: cfg.Member,
-		health: cfg.Health,
-		db:     cfg.Database,
-		parts:  cfg.Partitions,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
 
 		tasks:   tasks,
 		dialer:  cfg.Dial,
@@ -262,7 +262,7 @@ func (r *keyring) prune() (inUse map[*auth.Issuer]*keySource, dropped [][]byte) 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	issuers := map[sourceID]*auth.Issuer{}
-	for _, issuer := range r.parts.Tokens().Policy().Issuers() {
+	for _, issuer := range r.partitions.Tokens().Policy().Issuers() {
 		issuers[sourceOf(issuer)] = issuer
 	}
 	inUse = map[*auth.Issuer]*keySource{}
@@ -286,7 +286,7 @@ type keyFailure struct {
 
 // failures returns the current issuers whose keys could not be fetched at the last attempt.
 func (r *keyring) failures() (failures []keyFailure) {
-	for _, issuer := range r.parts.Tokens().Policy().Issuers() {
+	for _, issuer := range r.partitions.Tokens().Policy().Issuers() {
 		id := sourceOf(issuer)
 		r.mu.Lock()
 		if source := r.sources[id]; source != nil && source.err != nil {

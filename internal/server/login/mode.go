@@ -40,7 +40,7 @@ func (s *Service) RefuseEndToEndJWT(ctx context.Context, text dsv.Secret) (refus
 		return nil
 	}
 	defer signature.Wipe()
-	for _, issuer := range s.parts.Tokens().Policy().Issuers() {
+	for _, issuer := range s.partitions.Tokens().Policy().Issuers() {
 		if !auth.HasEndToEndAudience(issuer, t.Claims) || checkOrigin(issuer, t) != nil {
 			continue
 		}
@@ -60,7 +60,7 @@ func (s *Service) reportExposedCallers(ctx context.Context, issuer *auth.Issuer,
 	if !limited || time.Since(expires) >= jwt.Leeway {
 		return
 	}
-	policy := s.parts.Tokens().Policy()
+	policy := s.partitions.Tokens().Policy()
 	longest := map[string]time.Duration{}
 	for _, binding := range bindingsOf(policy, issuer, "") {
 		if name, err := binding.Match(t.Claims); err == nil {

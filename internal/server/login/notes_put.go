@@ -13,8 +13,8 @@ import (
 // broadcastNote sends a note to all members. It succeeds once all but k-1 have stored it, so that any k members include
 // one that has it.
 func (s *Service) broadcastNote(ctx context.Context, n note, action string) error {
-	request := &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
-	members := s.parts.Config().Members
+	request := &wire.Notes{Settings: s.partitions.Tokens().Revision(), Notes: []*wire.Note{n.message()}}
+	members := s.partitions.Config().Members
 	q := quorum{need: len(members) - (s.member.Quorum.K - 1), want: len(members), action: action}
 	_, err := callQuorum(ctx, members, q, func(callCtx context.Context, member dsv.NodeID) (struct{}, error) {
 		if member != s.member.Node {
@@ -40,7 +40,7 @@ func (s *Service) PutNotes(ctx context.Context, _ dsv.NodeID, q *wire.Notes) (*w
 
 // acceptNotes stores what is genuine and new in some notes, and returns why it has refused others.
 func (s *Service) acceptNotes(ctx context.Context, q *wire.Notes) (refused []error, _ error) {
-	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
+	if err := s.partitions.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
 	var accepted []note
@@ -71,7 +71,7 @@ func (s *Service) checkNote(ctx context.Context, n note) (note, error) {
 	if len(n.renewals) == 0 && (!n.revokes() || s.IsRevoked(n.chain)) {
 		return note{}, nil
 	}
-	if n.revokes() && !s.parts.Tokens().VerifyRevocation(s.member.ClusterID, n.chain, n.revocation) {
+	if n.revokes() && !s.partitions.Tokens().VerifyRevocation(s.member.ClusterID, n.chain, n.revocation) {
 		return note{}, errInvalidToken
 	}
 	if err := s.verifySettled(n.chain, carried...); err != nil {

@@ -98,14 +98,14 @@ func (s *Service) NewestNote() *wire.NoteCursor { return s.notes.newest() }
 // ListNotes implements [peer.Logins].
 func (s *Service) ListNotes(_ context.Context, _ dsv.NodeID, after *wire.NoteCursor) (*wire.NoteList, error) {
 	page := s.notes.list(after)
-	page.Settings = s.parts.Tokens().Revision()
+	page.Settings = s.partitions.Tokens().Revision()
 	return page, nil
 }
 
 // GetNotes implements [peer.Logins].
 func (s *Service) GetNotes(_ context.Context, _ dsv.NodeID, q *wire.NoteList) (*wire.Notes, error) {
 	found, err := s.notes.get(q.GetAccessors())
-	return &wire.Notes{Settings: s.parts.Tokens().Revision(), Notes: found}, err
+	return &wire.Notes{Settings: s.partitions.Tokens().Revision(), Notes: found}, err
 }
 
 // OnNewestNote implements [peer.Logins]. It starts to fetch a member's notes in the background, if the cursor of its

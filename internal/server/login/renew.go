@@ -49,7 +49,7 @@ func (s *Service) Renew(ctx context.Context, token *auth.Signer, increment time.
 func (s *Service) withEndorsements(ctx context.Context, chain *auth.Chain, r auth.Renewal) (_ auth.Renewal, err error) {
 	r.Endorsements = nil
 	request := &wire.Renew{
-		Settings: s.parts.Tokens().Revision(),
+		Settings: s.partitions.Tokens().Revision(),
 		Chain:    []byte(chain.UpTo(r.Generation).Encoded()),
 		Renewal:  r.Bytes(),
 	}
@@ -74,7 +74,7 @@ func (s *Service) EndorseRenewal(ctx context.Context, _ dsv.NodeID, q *wire.Rene
 	if err != nil {
 		return nil, err
 	}
-	if err := s.parts.AwaitSettings(ctx, q.GetSettings()); err != nil {
+	if err := s.partitions.AwaitSettings(ctx, q.GetSettings()); err != nil {
 		return nil, err
 	}
 	if _, err := s.authenticateLocally(ctx, chain); err != nil {
@@ -143,7 +143,7 @@ func (s *Service) lookUpRenewals(ctx context.Context, chain *auth.Chain) error {
 	}
 	defer release()
 	request := &wire.NoteList{Accessors: lists.Map(chain.Lineage(), func(a auth.Accessor) []byte { return a[:] })}
-	members := s.parts.Config().Members
+	members := s.partitions.Config().Members
 	q := quorum{need: s.member.Quorum.K, want: len(members), action: "tell whether the token was renewed"}
 	_, err = callQuorum(ctx, members, q, func(callCtx context.Context, member dsv.NodeID) (struct{}, error) {
 		if member == s.member.Node {

@@ -14,7 +14,7 @@ type knownRestore struct {
 // lastRestore returns the id of the restore that this cluster comes from, or "". Children are signed for it, so a
 // restore invalidates all earlier ones. It has to, since no backup has the notes that revoke them.
 func (s *Service) lastRestore() (string, error) {
-	epoch := s.parts.ControlEpoch()
+	epoch := s.partitions.ControlEpoch()
 	if known := s.restore.Load(); known != nil && known.epoch == epoch {
 		return known.id, nil
 	}

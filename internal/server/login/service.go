@@ -39,12 +39,12 @@ type Config struct {
 
 // Service is the part of a node that deals with logins. It is safe for concurrent use.
 type Service struct {
-	member   replica.Member
-	health   *health.Monitor
-	db       *replica.Database
-	parts    *replica.Partitions
-	identity *replica.StoreIdentity
-	sync     *replica.SyncMonitor
+	member     replica.Member
+	health     *health.Monitor
+	db         *replica.Database
+	partitions *replica.Partitions
+	identity   *replica.StoreIdentity
+	sync       *replica.SyncMonitor
 
 	peers  *peer.Peers
 	logger *slog.Logger
@@ -69,12 +69,12 @@ type Service struct {
 // used, and call Close before the replica is closed.
 func New(cfg Config) (*Service, error) {
 	s := &Service{
-		member:   cfg.Member,
-		health:   cfg.Health,
-		db:       cfg.Database,
-		parts:    cfg.Partitions,
-		identity: cfg.Identity,
-		sync:     cfg.Sync,
+		member:     cfg.Member,
+		health:     cfg.Health,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		identity:   cfg.Identity,
+		sync:       cfg.Sync,
 
 		peers:    cfg.Peers,
 		logger:   cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),

@@ -68,7 +68,7 @@ func (s *Service) authenticateLocally(ctx context.Context, chain *auth.Chain) (*
 		return nil, err
 	}
 	if chain.Pass != nil {
-		if err := s.parts.AwaitSettings(ctx, chain.Pass.SettingsRevision); err != nil {
+		if err := s.partitions.AwaitSettings(ctx, chain.Pass.SettingsRevision); err != nil {
 			return nil, err
 		}
 	}
@@ -80,7 +80,7 @@ func (s *Service) authenticateLocally(ctx context.Context, chain *auth.Chain) (*
 // returns the caller.
 func (s *Service) AuthenticateStatement(p dsv.Partition, chain, statement []byte) (*auth.Caller, error) {
 	v, err := s.verify(string(chain), func(member dsv.NodeID) dsv.StoreID {
-		if store := s.parts.StoreOf(p, member); !store.Retired {
+		if store := s.partitions.StoreOf(p, member); !store.Retired {
 			return store.ID
 		}
 		return dsv.StoreID{}
@@ -117,7 +117,7 @@ func (s *Service) callerBySettings(chain *auth.Chain, now time.Time) (*auth.Call
 	if chain.ExpiresMicros() > now.Add(auth.MaxTTL+jwt.Leeway).UnixMicro() {
 		return nil, errInvalidToken
 	}
-	return s.parts.Tokens().CallerOf(chain, now.UnixMicro())
+	return s.partitions.Tokens().CallerOf(chain, now.UnixMicro())
 }
 
 // verifySettled is verify where no partition is named. Only stores that are active in all of them count, so that the
@@ -134,7 +134,7 @@ func (s *Service) verifySettled(chain *auth.Chain, carried ...auth.Renewal) erro
 
 // settledNow reads the stores that are active in all partitions, and caches them.
 func (s *Service) settledNow() activeStore {
-	stores := &settledStores{byMember: s.parts.SettledStores(), at: time.Now()}
+	stores := &settledStores{byMember: s.partitions.SettledStores(), at: time.Now()}
 	s.settled.Store(stores)
 	return func(member dsv.NodeID) dsv.StoreID { return stores.byMember[member] }
 }
@@ -153,7 +153,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if now >= chain.HardExpiresMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
 		return nil, errInvalidToken
 	}
-	if chain.Level() > max(s.parts.Config().Level, auth.PolicyLevel) {
+	if chain.Level() > max(s.partitions.Config().Level, auth.PolicyLevel) {
 		return nil, errLevelTooLow
 	}
 	restore, err := s.lastRestore()
@@ -168,7 +168,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if !v.endorsed(s.member.Quorum.K, active) {
 		return nil, errUnendorsed
 	}
-	if err := s.parts.Tokens().VerifyLinks(s.member.ClusterID, restore, chain, now); err != nil {
+	if err := s.partitions.Tokens().VerifyLinks(s.member.ClusterID, restore, chain, now); err != nil {
 		return nil, err
 	}
 	s.verified.Add(chain.Encoded(), v)
@@ -215,7 +215,7 @@ func (s *Service) signersOf(chain *auth.Chain, active activeStore, renewals ...a
 
 // signersBy returns up to k distinct members whose active stores have signed something.
 func (s *Service) signersBy(active activeStore, hasSigned func(dsv.StoreID) bool) (signers []signer) {
-	for _, member := range s.parts.Config().Members {
+	for _, member := range s.partitions.Config().Members {
 		store := active(member)
 		if len(signers) < s.member.Quorum.K && hasSigned(store) {
 			signers = append(signers, signer{member, store})
@@ -247,8 +247,8 @@ func (v *verifiedChain) hasSignedStatement(cluster string, statement []byte, sto
 
 // isLagging reports whether other nodes have applied log records, and so maybe a JOIN, that this node has yet to apply.
 func (s *Service) isLagging() bool {
-	for p := range dsv.Partition(s.parts.Count()) {
-		if s.sync.Behind(p) && !s.parts.StopOf(p).Stopped() {
+	for p := range dsv.Partition(s.partitions.Count()) {
+		if s.sync.Behind(p) && !s.partitions.StopOf(p).Stopped() {
 			return true
 		}
 	}

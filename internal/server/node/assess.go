@@ -16,7 +16,7 @@ const assessInterval = 2 * time.Second
 // watchFindings keeps the assessment up to date and logs its changes, until the node stops.
 func (n *Node) watchFindings(ctx context.Context) {
 	journal := cmp.Or(n.env.journal, new(health.Journal))
-	journal.Log = n.log
+	journal.Log = n.logger
 	for sleep.For(ctx, assessInterval) && !n.stopping.Load() && n.Err() == nil {
 		if !n.seal.isSet() {
 			n.Reporter().Refresh(ctx)

@@ -28,7 +28,7 @@ func (n *Node) newAudit() *audit.Log {
 		Node:         n.cfg.Node.ID,
 		Cluster:      n.cfg.Cluster.ID,
 		MemberKey:    n.creds.memberKey,
-		Logger:       n.log,
+		Logger:       n.logger,
 		Volume:       chain.Dir(filepath.Join(n.dir.path, auditName)),
 		Detached:     n.detached,
 		Room:         n.dir.hasRoomForAudit,

@@ -34,7 +34,7 @@ type backend struct {
 	owner   string
 	dir     *dataDir
 	seal    *seal
-	log     *slog.Logger
+	logger  *slog.Logger
 }
 
 // newBackend returns the backend that the configuration names. It does not contact a database.
@@ -46,7 +46,7 @@ func (n *Node) newBackend() (*backend, error) {
 		owner:   fmt.Sprintf("%s of cluster %s", n.cfg.Node.ID, n.cfg.Cluster.ID),
 		dir:     n.dir,
 		seal:    &n.seal,
-		log:     n.log,
+		logger:  n.logger,
 	}
 	b.client.Dir = n.dir.sqliteDir()
 	builtIn := name == config.Badger || name == config.Memory
@@ -84,7 +84,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *openedParts) (
 		CleanMark:     b.dir.cleanMarkFile(),
 		Repairable:    state.ShardRows,
 		HasRoom:       b.dir.hasRoom,
-		Logger:        b.log,
+		Logger:        b.logger,
 	}
 	defer opt.EncryptionKey.Wipe()
 	err = b.withDatabase(ctx, func(db driver.DB) (err error) {
@@ -96,7 +96,7 @@ func (b *backend) open(ctx context.Context, root *keeper.Root, o *openedParts) (
 	}
 	o.store = o.database
 	if !o.store.Intact() {
-		b.log.Warn("no note of a clean stop fits the database, so this node takes a new store id and checks its shards")
+		b.logger.Warn("no note of a clean stop fits the database, so this node takes a new store id and checks its shards")
 	}
 	o.savedFiles, err = b.saveFiles(ctx, o.database, nil)
 	return err
@@ -121,7 +121,7 @@ func (b *backend) withDatabase(ctx context.Context, use func(driver.DB) error) e
 		finding := health.DatabaseUnreachable.Newf("waiting for the store in %s: %w", b, err).WithNext(health.CheckDatabaseLogin)
 		b.seal.setCause(finding)
 		if last.set(finding) {
-			b.log.Error(finding.Error())
+			b.logger.Error(finding.Error())
 		}
 		if !sleep.For(ctx, databaseRetryInterval) {
 			return ctx.Err()
@@ -157,7 +157,7 @@ func (b *backend) dropOldStores(ctx context.Context, o *openedParts) error {
 			return nil
 		}
 		if last.set(err) {
-			b.log.Warn("the rows under earlier root keys are not deleted yet; this is tried again", "err", err)
+			b.logger.Warn("the rows under earlier root keys are not deleted yet; this is tried again", "err", err)
 		}
 	}
 	if !b.dir.containsStore(o) {
@@ -167,7 +167,7 @@ func (b *backend) dropOldStores(ctx context.Context, o *openedParts) error {
 		if err := os.RemoveAll(dir); err != nil {
 			return err
 		}
-		b.log.Info("the store has all its shards, and that of the earlier driver is deleted", "dir", dir)
+		b.logger.Info("the store has all its shards, and that of the earlier driver is deleted", "dir", dir)
 	}
 	return nil
 }

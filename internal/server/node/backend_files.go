@@ -87,7 +87,7 @@ func (b *backend) restoreFiles(ctx context.Context) (restored bool, err error) {
 		if err := identity.WriteAtomic(path, files[name], 0o600); err != nil {
 			return false, err
 		}
-		b.log.Info("a file of the data directory is restored from the database", "file", path)
+		b.logger.Info("a file of the data directory is restored from the database", "file", path)
 		restored = true
 	}
 	return restored, nil

@@ -37,7 +37,7 @@ func (n *Node) watchDatabase(ctx context.Context, o *openedParts) {
 		var err error
 		o.savedFiles, err = n.backend.saveFiles(ctx, o.database, o.savedFiles)
 		if last.set(err) {
-			n.log.Warn("the database has old copies of this node's files; this is tried again", "err", err)
+			n.logger.Warn("the database has old copies of this node's files; this is tried again", "err", err)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func needsStoreReopen(err error) bool {
 // awaitKeepers delays a restart until the node can get its root key back.
 func (n *Node) awaitKeepers(ctx context.Context) {
 	if n.key.missingKeepers() > 0 {
-		n.log.Error(health.RootKeyAtRisk.Newf("this node starts again once enough keepers hold its root key").Error())
+		n.logger.Error(health.RootKeyAtRisk.Newf("this node starts again once enough keepers hold its root key").Error())
 	}
 	for sleep.For(ctx, time.Second) {
 		if n.key.missingKeepers() <= 0 {

@@ -180,7 +180,7 @@ func (n *Node) openBackupLedger(ctx context.Context) {
 	file := filepath.Join(n.dir.path, ledgerName)
 	text, err := os.ReadFile(file)
 	if err := errors.Join(err, n.backups.init(text)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		n.log.Warn("the times of earlier backups are unknown", "file", file, "err", err)
+		n.logger.Warn("the times of earlier backups are unknown", "file", file, "err", err)
 	}
 	n.wg.Go(func() { n.saveBackupLedger(ctx, file) })
 }
@@ -200,7 +200,7 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 			err = identity.WriteAtomic(file, text, 0o600)
 		}
 		if last.set(err) {
-			n.log.Warn("the times of the backups will not outlast a restart", "file", file, "err", err)
+			n.logger.Warn("the times of the backups will not outlast a restart", "file", file, "err", err)
 		}
 	}
 }

@@ -42,11 +42,11 @@ func Bootstrap(ctx context.Context, cfg config.Config, env Environment) error {
 	switch {
 	case err == nil:
 		root.Wipe()
-		n.log.Info("nothing to do: this node has a root key, and the keepers hold it")
+		n.logger.Info("nothing to do: this node has a root key, and the keepers hold it")
 		return nil
 	case ctx.Err() == nil && dsv.CodeOf(err) == dsv.CodeSealed:
 		// This is no error: `dsvnode serve` must start, or the custodians could not unseal the node.
-		n.log.Warn("nothing was changed: the keepers do not give back this node's root key now. " +
+		n.logger.Warn("nothing was changed: the keepers do not give back this node's root key now. " +
 			"If they have lost their shares, run `dsvctl unseal`: see docs/runbooks/node-sealed.md")
 		return nil
 	}

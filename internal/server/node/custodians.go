@@ -25,7 +25,7 @@ type custodians struct {
 	groupFile string // keys.people: the custodians' public keys; may be empty
 	dir       *dataDir
 	gate      *custodian.Gate // accepts the shares that custodians submit
-	log       *slog.Logger
+	logger    *slog.Logger
 
 	group   atomic.Value // a string, see activeGroup
 	renewal lastError
@@ -38,7 +38,7 @@ func newCustodians(cfg config.Config, dir *dataDir, keepers *keeper.Client, log 
 		groupFile: cfg.Keys.Custodians,
 		dir:       dir,
 		gate:      &custodian.Gate{File: dir.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: keepers, Log: log},
-		log:       log,
+		logger:    log,
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root 
 	case c.dir.memory:
 		return nil
 	case c.groupFile == "":
-		c.log.Warn("keys.people is not set: when no keeper has the root key, " +
+		c.logger.Warn("keys.people is not set: when no keeper has the root key, " +
 			"only people who got shares earlier can open this node")
 	case known == nil:
 		if err := c.dir.retryWhileFull(ctx, func() error { return c.renew(root) }); err != nil {
@@ -120,7 +120,7 @@ func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root 
 func (c *custodians) refresh(root *keeper.Root) {
 	err := c.renew(root)
 	if c.renewal.set(err) {
-		c.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
+		c.logger.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
 	c.group.Store(custodian.ActiveGroup(c.dir.sharesFile(), root))
 }
@@ -139,7 +139,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	}
 	written, err := custodian.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.checkSameDisk)
 	if written && err == nil {
-		c.log.Info("people have shares of the root key",
+		c.logger.Info("people have shares of the root key",
 			"needed", group.Threshold, "people", len(group.Custodians), "file", c.dir.sharesFile())
 	}
 	return err

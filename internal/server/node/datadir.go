@@ -35,7 +35,7 @@ type dataDir struct {
 	floor   int64 // free bytes below which the node takes no new writes
 	ballast int64 // bytes that the store reserves for a full disk
 	seal    *seal // shows callers when the node waits for free space
-	log     *slog.Logger
+	logger  *slog.Logger
 
 	key *keeper.Check // of the root key in use; nil before setRootKey
 }

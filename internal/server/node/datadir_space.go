@@ -51,7 +51,7 @@ func (d *dataDir) retryWhileFull(ctx context.Context, write func() error) error 
 		if !isDiskFull(err) {
 			return err
 		}
-		d.log.Error("the disk is full; the node starts once there is room", "err", err)
+		d.logger.Error("the disk is full; the node starts once there is room", "err", err)
 		d.seal.setCause(health.DiskFull.Newf("the disk is full: %w", err))
 		if !sleep.For(ctx, diskFullRetryInterval) {
 			return ctx.Err()

@@ -54,7 +54,7 @@ func (d *dataDir) openStore(ctx context.Context, root *keeper.Root) (store.Backe
 	opt := badger.Options{
 		Dir:           d.storeDir(),
 		EncryptionKey: root.Derive("store"),
-		Logger:        d.log,
+		Logger:        d.logger,
 		FreeFloor:     d.floor,
 		Ballast:       d.ballast,
 	}

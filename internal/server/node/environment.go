@@ -59,17 +59,17 @@ type Environment struct {
 	journal *health.Journal // outlives the restarts of Serve, so that the end of a finding is logged across a restart
 }
 
-func (w Environment) withDefaults(c config.Config) Environment {
-	if w.Logger == nil {
-		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
+func (env Environment) withDefaults(c config.Config) Environment {
+	if env.Logger == nil {
+		env.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
 	}
-	if w.Config == nil {
-		w.Config = func() (config.Config, error) { return c, nil }
+	if env.Config == nil {
+		env.Config = func() (config.Config, error) { return c, nil }
 	}
-	if w.Listen == nil {
-		w.Listen = net.Listen
+	if env.Listen == nil {
+		env.Listen = net.Listen
 	}
-	return w
+	return env
 }
 
 // NewLogger returns the logger for a telemetry section, and its level, which may be changed.

@@ -31,7 +31,7 @@ type fileWatcher struct {
 	members     *membership
 	seal        *seal
 	alarms      *health.Alarms
-	log         *slog.Logger
+	logger      *slog.Logger
 	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
 	participates func() bool
 
@@ -69,7 +69,7 @@ func (w *fileWatcher) reload() error {
 	file.Zones = w.startConfig.Zones
 	file.Keepers = w.startConfig.Keepers // Status reports a change of the keepers.
 	if !reflect.DeepEqual(file, w.startConfig) {
-		w.log.Warn("the configuration file has changed: the addresses of other members count now, " +
+		w.logger.Warn("the configuration file has changed: the addresses of other members count now, " +
 			"and all else from the next start")
 	}
 	return certErr
@@ -93,7 +93,7 @@ func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 			w.saveRoster()
 		case errors.Is(err, errOtherDisk):
 			if w.alarms.Raise(errOtherDisk) {
-				w.log.Error(err.Error())
+				w.logger.Error(err.Error())
 			}
 		}
 		_ = w.checkNextStart() // It logs and records its error.
@@ -110,7 +110,7 @@ func (w *fileWatcher) checkNextStart() error {
 	}
 	err = errors.Join(err, w.checkConfig())
 	if w.nextStart.set(err) {
-		w.log.Error("this node might not start again", "err", err)
+		w.logger.Error("this node might not start again", "err", err)
 	}
 	return err
 }

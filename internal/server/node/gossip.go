@@ -34,7 +34,7 @@ func (n *Node) startGossip(ctx context.Context) error {
 		Key:         n.creds.gossipKey,
 		LogKey:      n.creds.logKey,
 		Transport:   n.env.Gossip,
-		Logger:      n.log,
+		Logger:      n.logger,
 	})
 	g.SetMembers(gossipAddresses(n.members.all()))
 	if err := g.Start(ctx); err != nil {
@@ -109,6 +109,6 @@ func (n *Node) leave() {
 		return
 	}
 	if err := n.gossip.Leave(leaveTimeout); err != nil {
-		n.log.Warn("the other nodes may show this one as dead: it could not tell them that it stops", "err", err)
+		n.logger.Warn("the other nodes may show this one as dead: it could not tell them that it stops", "err", err)
 	}
 }

@@ -34,7 +34,7 @@ func (n *Node) startPeers(ctx context.Context) error {
 		Listener: listener,
 		Handler:  n.peers.Serve,
 		Stores:   n.peers.Stores,
-		Logger:   n.log,
+		Logger:   n.logger,
 		Dial:     n.env.Dial,
 	}
 	if n.creds.id != nil {

@@ -43,7 +43,7 @@ type logFollower struct {
 	members    *membership
 	seal       *seal
 	alarms     *health.Alarms
-	log        *slog.Logger
+	logger     *slog.Logger
 
 	noLog atomic.Bool // the node waits for its topics, or for a rebuilt log
 }
@@ -103,7 +103,7 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 			if err := f.partitions.loadFromLog(ctx, f.client); err != nil {
 				return err
 			}
-			g, err = recovery.Follow(ctx, st, f.clientFor(g), f.log)
+			g, err = recovery.Follow(ctx, st, f.clientFor(g), f.logger)
 			return err
 		})
 		permanent := errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed)
@@ -115,7 +115,7 @@ func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState 
 			return g, nil
 		}
 		if last.set(err) {
-			f.log.Warn(waiting, "err", err)
+			f.logger.Warn(waiting, "err", err)
 		}
 		f.seal.updateCause(fmt.Errorf("%s: %w", waiting, adviseOnLog(err)))
 		sleep.For(ctx, time.Second)
@@ -163,7 +163,7 @@ func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica
 			return cmp.Or(rep.Lifecycle.Err(), ctx.Err())
 		}
 	}
-	f.log.Info("this node follows the log")
+	f.logger.Info("this node follows the log")
 	return nil
 }
 

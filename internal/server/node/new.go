@@ -30,14 +30,14 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 	n := &Node{
 		cfg:         cfg,
 		env:         env,
-		log:         env.Logger.With("node", cfg.Node.ID),
+		logger:      env.Logger.With("node", cfg.Node.ID),
 		incarnation: dsv.NewIncarnation(),
 		creds:       creds,
 		peers:       peer.NewPeers(cfg.Node.ID),
 		ready:       make(chan struct{}),
 	}
 	n.failed, n.setCause = context.WithCancelCause(context.Background())
-	logWarnings(n.log, cfg.Warnings)
+	logWarnings(n.logger, cfg.Warnings)
 	n.seal.set("the node is starting")
 	n.peers.Describe = n.describe
 	n.dir = &dataDir{
@@ -47,7 +47,7 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		floor:   int64(cfg.Limits.FreeFloorBytes),
 		ballast: int64(cfg.Limits.BallastBytes),
 		seal:    &n.seal,
-		log:     n.log,
+		logger:  n.logger,
 	}
 	n.backend, err = n.newBackend()
 	if err != nil {
@@ -57,7 +57,7 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.log)
+	n.custodians = newCustodians(cfg, n.dir, n.key.keepers, n.logger)
 	n.custodians.gate.OnShare = n.auditUnseal
 	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
@@ -74,7 +74,7 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		members:    n.members,
 		seal:       &n.seal,
 		alarms:     &n.alarms,
-		log:        n.log,
+		logger:     n.logger,
 	}
 	n.files = &fileWatcher{
 		startConfig:  cfg,
@@ -87,7 +87,7 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		members:      n.members,
 		seal:         &n.seal,
 		alarms:       &n.alarms,
-		log:          n.log,
+		logger:       n.logger,
 		participates: n.participates,
 		wake:         make(chan struct{}, 1),
 	}
@@ -102,7 +102,7 @@ func (n *Node) newAPI() *api.Server {
 		Checks:         n.checks,
 		Findings:       n.assessment,
 		Metrics:        n.metrics,
-		Log:            n.log,
+		Log:            n.logger,
 		Audit:          n.audit,
 		Tracer:         n.env.Tracer,
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
@@ -116,7 +116,7 @@ func (n *Node) newAPI() *api.Server {
 				n.custodians.gate.Serve(c)
 			},
 			recovery.Protocol: func(c *tls.Conn, authenticated func()) {
-				recovery.Serve(c, authenticated, n.source.Load(), n.log)
+				recovery.Serve(c, authenticated, n.source.Load(), n.logger)
 			},
 		},
 	})
@@ -128,7 +128,7 @@ func (n *Node) keeperClient() keeper.ClientConfig {
 		Cluster:      n.cfg.Cluster.ID,
 		Node:         n.cfg.Node.ID,
 		Insecure:     n.env.Insecure,
-		Logger:       n.log,
+		Logger:       n.logger,
 		PollInterval: n.env.KeeperPollInterval,
 		Dial:         n.env.Dial,
 		Bootstrap:    n.env.Bootstrap,
@@ -144,7 +144,7 @@ func (n *Node) logClient(kafka commitlog.Config) commitlog.Config {
 	kafka.Dial = n.env.Dial
 	kafka.Key = n.creds.logKey
 	kafka.Incarnation = n.incarnation
-	kafka.Logger = n.log
+	kafka.Logger = n.logger
 	return kafka
 }
 

@@ -24,7 +24,7 @@ import (
 type Node struct {
 	cfg         config.Config
 	env         Environment
-	log         *slog.Logger
+	logger      *slog.Logger
 	incarnation dsv.Incarnation
 
 	// New creates these parts. The package comment describes them.
@@ -70,7 +70,7 @@ type Node struct {
 func (n *Node) Start(ctx context.Context) error {
 	ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if n.hasUnpatchedStore() {
-		n.log.Warn(health.BadgerUnpatched.Newf("this node %w", errUnpatched).Error())
+		n.logger.Warn(health.BadgerUnpatched.Newf("this node %w", errUnpatched).Error())
 	}
 	opt, err := n.dir.obtainOptions()
 	if err == nil {
@@ -89,7 +89,7 @@ func (n *Node) Start(ctx context.Context) error {
 		switch {
 		case err == nil || ctx.Err() != nil:
 		case errors.Is(err, meta.ErrTooOld): // The next start would end in the same way, so the node stays sealed.
-			n.log.Error("this node has applied records that this version of DSV does not understand, "+
+			n.logger.Error("this node has applied records that this version of DSV does not understand, "+
 				"and waits for its upgrade", "err", err)
 			n.source.Store(nil)
 			n.seal.setCause(health.VersionTooOld.Because(err))
@@ -98,9 +98,9 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	})
 	n.wg.Go(func() { n.watchFindings(ctx) })
-	n.wg.Go(func() { OnHangup(ctx, n.env.Hangups, n.log, n.Reload) })
+	n.wg.Go(func() { OnHangup(ctx, n.env.Hangups, n.logger, n.Reload) })
 	for _, id := range n.creds.ids {
-		n.wg.Go(func() { id.Watch(ctx, n.log) })
+		n.wg.Go(func() { id.Watch(ctx, n.logger) })
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (n *Node) state() (*api.Gateway, string) {
 	case n.audit.Leaving():
 		return nil, "it is being removed from the cluster"
 	case f == nil:
-		return n.opened.Load().served, ""
+		return n.opened.Load().apiGateway, ""
 	case f.Kind == health.Starting: // It needs no runbook.
 		return nil, f.Cause.Error()
 	default:
@@ -133,7 +133,7 @@ func (n *Node) fail(cause error) {
 			n.seal.setCause(health.ReplicaFailed.Newf("the node has stopped: %w", cause))
 		}
 		n.peers.Seal()
-		n.log.Error("the node stops", "err", cause)
+		n.logger.Error("the node stops", "err", cause)
 		n.setCause(cause)
 	})
 }
@@ -185,7 +185,7 @@ func (n *Node) Close() (err error) {
 		n.key.keepers.Close()
 		o := n.opened.Load()
 		if o != nil {
-			err = errors.Join(err, o.close(n.log))
+			err = errors.Join(err, o.close(n.logger))
 		}
 		n.key.wipe()
 	})

@@ -20,20 +20,20 @@ import (
 
 // openedParts has the parts of a node that need its root key.
 type openedParts struct {
-	rowKey, backupKey dsv.Secret
+	shardCipherKey, backupKey dsv.Secret
 
 	database   *sealed.Store // the same as store if that is in an external database; nil with Badger
 	savedFiles fileCopies    // the database's copies of copiedFiles
 
-	store   store.Backend
-	log     *commitlog.Log
-	rep     *replica.Replica
-	logins  *login.Service
-	runner  *txn.Runner
-	repair  *repair.Repairer
-	status  *status.Reporter
-	gateway *gateway.Gateway
-	served  *api.Gateway // gateway, as the API takes it
+	store      store.Backend
+	log        *commitlog.Log
+	rep        *replica.Replica
+	logins     *login.Service
+	runner     *txn.Runner
+	repair     *repair.Repairer
+	status     *status.Reporter
+	gateway    *gateway.Gateway
+	apiGateway *api.Gateway // gateway, as the API takes it
 }
 
 // partsOrEmpty returns the opened parts. All fields are nil before the store is open.
@@ -52,7 +52,7 @@ func (n *Node) Logins() *login.Service { return n.partsOrEmpty().logins }
 func (n *Node) Replica() *replica.Replica { return n.partsOrEmpty().rep }
 
 // close closes the parts that exist, the store last, and wipes the keys. It also logs its error.
-func (o *openedParts) close(log *slog.Logger) (err error) {
+func (o *openedParts) close(logger *slog.Logger) (err error) {
 	if o.repair != nil { // The runner is made together with it.
 		o.repair.Close()
 		o.runner.Close()
@@ -67,10 +67,10 @@ func (o *openedParts) close(log *slog.Logger) (err error) {
 	if o.store != nil {
 		err = errors.Join(err, o.store.Close())
 	}
-	o.rowKey.Wipe()
+	o.shardCipherKey.Wipe()
 	o.backupKey.Wipe()
 	if err != nil {
-		log.Warn("close", "err", err)
+		logger.Warn("close", "err", err)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ import (
 
 // testDir returns a data directory at path that has no floor and logs nothing.
 func testDir(path string) *dataDir {
-	return &dataDir{path: path, seal: &seal{}, log: slog.New(slog.DiscardHandler)}
+	return &dataDir{path: path, seal: &seal{}, logger: slog.New(slog.DiscardHandler)}
 }
 
 // What a node says of a store that it cannot use is followed on all nodes at once,

@@ -14,9 +14,9 @@ import (
 
 // rootKey collects a node's root key from its keepers, keeps them supplied with shares of it, and rotates it.
 type rootKey struct {
-	node dsv.NodeID
-	dir  *dataDir
-	log  *slog.Logger
+	node   dsv.NodeID
+	dir    *dataDir
+	logger *slog.Logger
 
 	keepers      *keeper.Client
 	startKeepers dsv.KeeperSet                 // in the configuration with which the node started
@@ -29,7 +29,7 @@ type rootKey struct {
 // newRootKey prepares a client of the active keepers: those of the last reshare, or else the configured ones. It sets
 // the keepers and the threshold in client itself, and opens no connection.
 func newRootKey(dir *dataDir, configured dsv.KeeperSet, client keeper.ClientConfig) (*rootKey, error) {
-	k := &rootKey{node: client.Node, dir: dir, log: client.Logger, startKeepers: configured}
+	k := &rootKey{node: client.Node, dir: dir, logger: client.Logger, startKeepers: configured}
 	k.setFileKeepers(configured)
 	active, err := k.readKeepers()
 	if err != nil {
@@ -48,7 +48,7 @@ func newRootKey(dir *dataDir, configured dsv.KeeperSet, client keeper.ClientConf
 // fresh is true. The key stays valid until wipe.
 func (k *rootKey) collect(ctx context.Context, opt keeper.ObtainOptions) (root *keeper.Root, fresh bool, err error) {
 	if k.fileDiffers() {
-		k.log.Warn("the configuration file names other keepers than those in force, which this file has: "+
+		k.logger.Warn("the configuration file names other keepers than those in force, which this file has: "+
 			"delete it if they are not yours, and start again", "file", k.dir.keepersFile())
 	}
 	root, fresh, err = k.keepers.Obtain(ctx, opt)

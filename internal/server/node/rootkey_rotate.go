@@ -129,7 +129,7 @@ func (k *rootKey) dropRetired(ctx context.Context, o *openedParts) error {
 	if err := os.RemoveAll(k.dir.retiredDir()); err != nil {
 		return err
 	}
-	k.log.Info("the store has all its shards, and the retired one is deleted")
+	k.logger.Info("the store has all its shards, and the retired one is deleted")
 	return nil
 }
 

@@ -38,6 +38,6 @@ func (w *fileWatcher) saveRoster() {
 	}
 	err := roster.Save(w.dir.rosterFile(), w.dir.checkSameDisk)
 	if w.rosterSaved.set(err) {
-		w.log.Warn("the list of members for dsvctl unseal is not saved; this is tried again", "err", err)
+		w.logger.Warn("the list of members for dsvctl unseal is not saved; this is tried again", "err", err)
 	}
 }

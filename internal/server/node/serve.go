@@ -67,7 +67,7 @@ func serveOnce(ctx context.Context, cfg config.Config, env Environment) error {
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
-	n.log.Info("listening",
+	n.logger.Info("listening",
 		"api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen, "data_dir", n.dir.path)
 
 	filling := func() bool {
@@ -78,7 +78,7 @@ func serveOnce(ctx context.Context, cfg config.Config, env Environment) error {
 	n.wg.Go(func() { tuneRuntime(tuning, filling) })
 	select {
 	case <-ctx.Done():
-		n.log.Info("stopping", "drain", n.cfg.API.Drain)
+		n.logger.Info("stopping", "drain", n.cfg.API.Drain)
 		n.Drain()
 	case <-n.Failed():
 		if needsStoreReopen(n.Err()) {

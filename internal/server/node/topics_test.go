@@ -19,7 +19,7 @@ import (
 func TestChangedTopicIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		f, cfg := &logFollower{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
+		f, cfg := &logFollower{logger: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
 		l := c.OpenLog("10.0.2.1", dsv.Incarnation{1})
 		go f.watchTopics(t.Context(), l)
 		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {

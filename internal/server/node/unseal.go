@@ -69,17 +69,17 @@ func (n *Node) collectRootKey(ctx context.Context, opt keeper.ObtainOptions) (*k
 			return nil, err
 		}
 	}
-	n.log.Info("root key collected", "generation", root.Check().Generation, "fresh", fresh)
+	n.logger.Info("root key collected", "generation", root.Check().Generation, "fresh", fresh)
 	return root, nil
 }
 
 // openParts creates the parts that need the root key, and publishes them in n.opened, from where Close closes them.
 // After an error it has closed them itself. It also returns the generation of the log that the store follows.
 func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts, generation state.Generation, err error) {
-	o := &openedParts{rowKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
+	o := &openedParts{shardCipherKey: root.Derive(state.ShardKeyLabel), backupKey: root.Derive(recovery.KeyLabel)}
 	defer func() {
 		if n.opened.Load() == nil {
-			o.close(n.log)
+			o.close(n.logger)
 		}
 	}()
 
@@ -122,7 +122,7 @@ func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts
 		Sync:       o.rep.Sync,
 		Peers:      n.peers,
 		Dial:       n.env.Dial,
-		Logger:     n.log,
+		Logger:     n.logger,
 	})
 	if err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("read the logins in the store: %w", err))
@@ -146,27 +146,27 @@ func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts
 // openReplica sets o.rep. If the settings in the store are damaged, it loads them from the log and tries once more.
 func (n *Node) openReplica(ctx context.Context, o *openedParts) error {
 	cfg := replica.Config{
-		Node:         n.cfg.Node.ID,
-		ClusterID:    n.cfg.Cluster.ID,
-		Quorum:       n.cfg.Quorum,
-		Partitions:   n.follower.partitions.get(),
-		Store:        o.store,
-		Log:          o.log,
-		RowKey:       o.rowKey,
-		MemberKey:    n.creds.memberKey,
-		Clean:        o.store.Intact(),
-		OnChecked:    o.store.MarkChecked,
-		LocationID:   o.store.LocationID(),
-		Incarnation:  n.incarnation,
-		StagedBytes:  int64(n.cfg.Limits.StagedBytes),
-		LogRetention: n.cfg.Log.Keep,
-		ReloadMin:    n.cfg.Cache.ReloadMin,
-		ReloadMax:    n.cfg.Cache.ReloadMax,
-		Logger:       n.log,
-		HasRoom:      n.dir.hasRoom,
-		DiskStalled:  o.store.Stalled,
-		FilledPeers:  n.filledMembers,
-		OnConfig:     n.members.setConfig,
+		Node:           n.cfg.Node.ID,
+		ClusterID:      n.cfg.Cluster.ID,
+		Quorum:         n.cfg.Quorum,
+		Partitions:     n.follower.partitions.get(),
+		Store:          o.store,
+		Log:            o.log,
+		ShardCipherKey: o.shardCipherKey,
+		MemberKey:      n.creds.memberKey,
+		Clean:          o.store.Intact(),
+		OnChecked:      o.store.MarkChecked,
+		LocationID:     o.store.LocationID(),
+		Incarnation:    n.incarnation,
+		StagedBytes:    int64(n.cfg.Limits.StagedBytes),
+		LogRetention:   n.cfg.Log.Keep,
+		ReloadMin:      n.cfg.Cache.ReloadMin,
+		ReloadMax:      n.cfg.Cache.ReloadMax,
+		Logger:         n.logger,
+		HasRoom:        n.dir.hasRoom,
+		DiskStalled:    o.store.Stalled,
+		FilledPeers:    n.filledMembers,
+		OnConfig:       n.members.setConfig,
 	}
 	read := func() (err error) {
 		o.rep, err = replica.New(cfg)
@@ -208,7 +208,7 @@ func (n *Node) openGateway(o *openedParts) {
 		Peers:         n.peers,
 		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
 		Deadline:      n.cfg.Repair.Deadline,
-		Logger:        n.log,
+		Logger:        n.logger,
 	})
 	o.status = status.New(status.Config{
 		Member:     o.rep.Member,
@@ -247,9 +247,9 @@ func (n *Node) openGateway(o *openedParts) {
 		AuditRetention: n.cfg.Audit.Keep,
 		Rotate:         n.rotate,
 		Timeout:        n.cfg.API.RequestTimeout,
-		Logger:         n.log,
+		Logger:         n.logger,
 	})
-	o.served = api.GatewayOf(o.gateway)
+	o.apiGateway = api.GatewayOf(o.gateway)
 }
 
 // followLog starts the goroutines that feed the replica and watch the log. It returns a channel that is closed when
@@ -309,12 +309,12 @@ func (n *Node) awaitLog(ctx context.Context, o *openedParts, followed <-chan str
 			err = o.rep.Health.CanAuthenticate()
 		}
 		if err == nil {
-			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
+			n.logger.Warn("this node serves without the log for now: reads of what it knows, and no writes")
 			return nil
 		}
 		n.seal.updateCause(err)
 		if last.set(err) {
-			n.log.Warn("this node cannot serve yet", "err", err)
+			n.logger.Warn("this node cannot serve yet", "err", err)
 		}
 	}
 }
@@ -341,7 +341,7 @@ func (n *Node) beginServing(ctx context.Context, o *openedParts) error {
 	})
 	n.seal.clear()
 	n.gossip.Broadcast() // Otherwise the others would keep showing this node as sealed if it died before its next broadcast.
-	n.log.Info("open", "store", o.rep.Identity.ID().String())
+	n.logger.Info("open", "store", o.rep.Identity.ID().String())
 	close(n.ready)
 	return nil
 }

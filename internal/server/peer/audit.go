@@ -105,7 +105,7 @@ func (c auditCluster) Query(ctx context.Context, to dsv.NodeID, q *auditpb.Reque
 		return p.handleAudit(ctx, c.scope, q)
 	}
 	m := &wire.Audit{Request: wire.Marshal(q)}
-	if c.proof.Caller != nil {
+	if c.proof.Signer != nil {
 		m.Proof, err = p.proofFor(c.proof, noNamespace, to)
 		if err != nil {
 			return nil, err

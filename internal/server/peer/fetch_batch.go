@@ -65,7 +65,7 @@ func decodeFetchBatch(b []byte) (q replica.FetchRequest, _ *wire.Proof, err erro
 	if err != nil {
 		return q, nil, err
 	}
-	q.Local = true
+	q.ShardOnly = true
 	q.Batch = make([]state.ShardRef, len(m.Wanted))
 	for i, w := range m.Wanted {
 		key, err := dsv.ParseKey(w.Key)

@@ -35,8 +35,8 @@ func TestAHolderAuthorizesEachShardOfABatch(t *testing.T) {
 		expect := func(what string, shards int, kind dsv.Kind, token dsv.Secret, batch ...state.ShardRef) {
 			t.Helper()
 			time.Sleep(time.Second)
-			q := replica.FetchRequest{Path: dsv.Path{NS: ns}, Local: true, Batch: batch}
-			g := gateway.Peers.Gather(t.Context(), holders, q, peer.Proof{Caller: c.Signer(token), Verbs: auth.List})
+			q := replica.FetchRequest{Path: dsv.Path{NS: ns}, ShardOnly: true, Batch: batch}
+			g := gateway.Peers.Gather(t.Context(), holders, q, peer.Proof{Signer: c.Signer(token), Verbs: auth.List})
 			defer g.Close()
 			g.Prefer(func(rank int) bool { return holders[rank] != gateway.ID })
 			g.More(1)

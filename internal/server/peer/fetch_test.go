@@ -35,7 +35,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 
 		fetch := func(path dsv.Path, token dsv.Secret) (dsv.Secret, error) {
 			g := hostile.Peers.Gather(context.Background(), c.Config().HoldersOf(path.NS), replica.FetchRequest{Path: path, Set: victim.Set(0)},
-				peer.Proof{Caller: c.Signer(token), Verbs: auth.Read, Revision: 4})
+				peer.Proof{Signer: c.Signer(token), Verbs: auth.Read, Revision: 4})
 			defer g.Close()
 			g.More(5)
 			shards := map[int][]byte{}
@@ -68,7 +68,7 @@ func TestOwnReplyComesFirst(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n, path := c.Nodes[0], core.Path("app", "K")
 		holders := c.Config().HoldersOf(path.NS)
-		proof := peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}
+		proof := peer.Proof{Signer: c.Signer(c.Token), Verbs: auth.Read}
 		g := n.Peers.Gather(t.Context(), holders, replica.FetchRequest{Path: path}, proof)
 		defer g.Close()
 		g.Prefer(func(rank int) bool { return holders[rank] != n.ID })

@@ -61,10 +61,10 @@ const (
 // quotaKey returns the key in Peers.abandonedBytes for this caller and the holder of a rank. The key is unambiguous,
 // because a node id contains no space.
 func (g *Gathering) quotaKey(rank int) string {
-	if g.proof.Caller == nil {
+	if g.proof.Signer == nil {
 		return string(g.holders[rank])
 	}
-	return string(g.holders[rank]) + " " + g.proof.Caller.ID
+	return string(g.holders[rank]) + " " + g.proof.Signer.ID
 }
 
 // Gather returns a Gathering that will ask the holders in this order: this node if it is one, then the holders that are

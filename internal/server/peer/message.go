@@ -57,7 +57,7 @@ var errMessage = dsv.Invalid("message", "is not well-formed")
 // caller's token, and signs a statement for the holder's store with it, so the holder never sees the token. The proof
 // also has the revision of the settings with which the gateway has authorized the request.
 type Proof struct {
-	Caller   *auth.Signer
+	Signer   *auth.Signer
 	Verbs    auth.Verb
 	Revision uint64
 	Reader   audit.Caller  // for the audit record of this node's own shard; other holders derive it themselves
@@ -67,9 +67,9 @@ type Proof struct {
 // forStore returns the wire form of the proof, signed for one store.
 func (p Proof) forStore(store dsv.StoreID) *wire.Proof {
 	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision, Span: p.Span.Bytes()}
-	if p.Caller != nil {
-		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
-		if chain := p.Caller.Chain; chain != nil {
+	if p.Signer != nil {
+		m.Token, m.Statement = p.Signer.ID, p.Signer.Statement(store)
+		if chain := p.Signer.Chain; chain != nil {
 			m.Chain = []byte(chain.Encoded())
 		}
 	}
@@ -93,7 +93,7 @@ func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
 		ShareSet:  q.Set.Bytes(),
 		Version:   q.Version,
 		Probe:     q.Probe,
-		Local:     q.Local,
+		Local:     q.ShardOnly,
 		Next:      q.Next,
 		Mounts:    q.Mounts,
 		Describe:  q.Describe,
@@ -108,7 +108,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 	if q.Set, err = dsv.ShareSetFromBytes(m.ShareSet); err != nil {
 		return q, nil, errMessage
 	}
-	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
+	q.Version, q.Probe, q.ShardOnly = m.Version, m.Probe, m.Local
 	q.Next = m.Next
 	q.Mounts = m.Mounts
 	q.Describe = m.Describe

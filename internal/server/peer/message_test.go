@@ -38,8 +38,8 @@ func testPrepareRequest(t testing.TB) (replica.PrepareRequest, *wire.Proof) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	q := replica.PrepareRequest{Prepare: meta.ReadPrepare(prepare), Shards: [][]byte{[]byte("shard"), nil}}
-	sent := Proof{Caller: auth.NewSigner("test", auth.NewToken()), Verbs: auth.Create, Revision: 9}
+	q := replica.PrepareRequest{Prepare: meta.DecodePrepare(prepare), Shards: [][]byte{[]byte("shard"), nil}}
+	sent := Proof{Signer: auth.NewSigner("test", auth.NewToken()), Verbs: auth.Create, Revision: 9}
 	return q, sent.forStore(dsv.StoreID{1})
 }
 

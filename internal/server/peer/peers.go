@@ -48,7 +48,7 @@ type Peers struct {
 	ranking        ranking
 	local          atomic.Pointer[Local] // nil before SetLocal
 	serving        atomic.Pointer[Local] // the same as local, but nil while the node is sealed
-	prepareQueue   limit.Queue           // by member: see readPrepare
+	prepareQueue   limit.Queue           // by member: see decodePrepare
 	auditQueue     limit.Queue           // by member: see serveAudit
 	batchQueue     limit.Queue           // by member: see maxConcurrentBatches
 	pullQueue      limit.Queue           // by member: see servePull

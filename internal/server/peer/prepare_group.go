@@ -104,7 +104,7 @@ func (p *Peers) servePrepareGroup(ctx context.Context, local *Local, from dsv.No
 }
 
 // readGroup returns a request for each entry of the group. A request stays empty unless it can be authorized without
-// waiting. Like readPrepare, it works on one message of each member at a time.
+// waiting. Like decodePrepare, it works on one message of each member at a time.
 func (p *Peers) readGroup(
 	ctx context.Context, local *Local, from dsv.NodeID, prepares []*wire.PrepareRequest,
 ) ([]replica.PrepareRequest, error) {
@@ -121,7 +121,7 @@ func (p *Peers) readGroup(
 		if len(m.Prepare) > meta.MaxGroupedPrepare {
 			return nil, errMessage
 		}
-		prepare, err := local.Shards.ReadPrepare(m.Prepare)
+		prepare, err := local.Shards.DecodePrepare(m.Prepare)
 		if err == nil && prepare.Groupable() && p.authorizePrepare(sleep.Canceled, local, prepare, m.Proof) == nil {
 			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}

@@ -92,7 +92,7 @@ func (p *Peers) servePrepare(ctx context.Context, local *Local, from dsv.NodeID,
 		return nil, err
 	}
 	q := replica.PrepareRequest{From: from, Shards: m.Shards}
-	q.Prepare, err = p.readPrepare(ctx, local, from, m.Prepare)
+	q.Prepare, err = p.decodePrepare(ctx, local, from, m.Prepare)
 	if err != nil {
 		return nil, err
 	}
@@ -145,8 +145,8 @@ func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 	return nil
 }
 
-// readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
-func (p *Peers) readPrepare(ctx context.Context, local *Local, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
+// decodePrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
+func (p *Peers) decodePrepare(ctx context.Context, local *Local, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
 	unlock, err := p.prepareQueue.Lock(ctx, string(from))
 	if err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (p *Peers) readPrepare(ctx context.Context, local *Local, from dsv.NodeID, 
 	if err := ctx.Err(); err != nil { // Nobody waits for the answer any more.
 		return nil, err
 	}
-	return local.Shards.ReadPrepare(b)
+	return local.Shards.DecodePrepare(b)
 }
 
 // serveFetch is the holder's end of a Gathering. It authorizes the caller by the proof, and returns the replica's
@@ -214,7 +214,7 @@ func (p *Peers) authenticate(
 	if err != nil {
 		return nil, err
 	}
-	return caller, caller.AllowGateway()
+	return caller, caller.AllowViaGateway()
 }
 
 // verifyProof checks that a proof was signed for this node's store in a partition, and returns its caller.

@@ -19,9 +19,9 @@ const (
 	maxSignDelay = 25 * time.Millisecond
 )
 
-// signer acknowledges several PREPAREs with one signature, over the root of their Merkle tree. The PREPAREs of a group
+// ackSigner acknowledges several PREPAREs with one signature, over the root of their Merkle tree. The PREPAREs of a group
 // already form such a batch. Those that arrive alone wait here for each other.
-type signer struct {
+type ackSigner struct {
 	keys  proof.Store
 	roots *rootCache // learns the roots that are signed here, so that they need no verification
 
@@ -33,14 +33,14 @@ type signer struct {
 }
 
 // begin notes that a call of Prepare is under way. The caller must end it with acknowledge or cancel.
-func (s *signer) begin() {
+func (s *ackSigner) begin() {
 	s.mu.Lock()
 	s.inFlight++
 	s.mu.Unlock()
 }
 
 // cancel ends a call of Prepare that gets no acknowledgement.
-func (s *signer) cancel() {
+func (s *ackSigner) cancel() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inFlight--
@@ -49,7 +49,7 @@ func (s *signer) cancel() {
 
 // acknowledge returns the acknowledgement of a PREPARE whose rows are on the disk. A lone PREPARE is signed at once,
 // and concurrent ones wait for each other.
-func (s *signer) acknowledge(prepare [32]byte) *metapb.Ack {
+func (s *ackSigner) acknowledge(prepare [32]byte) *metapb.Ack {
 	c := make(chan *metapb.Ack, 1)
 	s.mu.Lock()
 	s.leaves = append(s.leaves, prepare)
@@ -62,21 +62,21 @@ func (s *signer) acknowledge(prepare [32]byte) *metapb.Ack {
 	return <-c
 }
 
-func (s *signer) signOverdue() {
+func (s *ackSigner) signOverdue() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sign()
 }
 
 // signIfReady signs if a full batch is waiting, or all PREPAREs that are under way. The caller holds s.mu.
-func (s *signer) signIfReady() {
+func (s *ackSigner) signIfReady() {
 	if len(s.waiters) >= min(maxSignBatch, s.inFlight) {
 		s.sign()
 	}
 }
 
 // sign acknowledges all waiting PREPAREs. The caller holds s.mu.
-func (s *signer) sign() {
+func (s *ackSigner) sign() {
 	if len(s.waiters) == 0 {
 		return
 	}
@@ -89,7 +89,7 @@ func (s *signer) sign() {
 }
 
 // signTree acknowledges PREPAREs, of which there must be at least one, with one signature.
-func (s *signer) signTree(prepares [][32]byte) []*metapb.Ack {
+func (s *ackSigner) signTree(prepares [][32]byte) []*metapb.Ack {
 	acks := meta.Acknowledge(s.roots.cluster, s.keys, prepares...)
 	root, ok := meta.RootOf(acks[0], prepares[0])
 	s.roots.valid.Add(root, ok)

@@ -47,16 +47,16 @@ func LogError(err error) error {
 
 // Appender appends this node's records to the log, and runs its barriers.
 type Appender struct {
-	env      *env
-	life     *Lifecycle
-	parts    *Partitions
-	health   *health.Monitor
-	barriers map[dsv.Partition]*barrierQueue // The map itself never changes.
+	env        *env
+	life       *Lifecycle
+	partitions *Partitions
+	health     *health.Monitor
+	barriers   map[dsv.Partition]*barrierQueue // The map itself never changes.
 }
 
-func newAppender(e *env, life *Lifecycle, parts *Partitions, monitor *health.Monitor) *Appender {
-	a := &Appender{env: e, life: life, parts: parts, health: monitor, barriers: map[dsv.Partition]*barrierQueue{}}
-	for _, p := range parts.all {
+func newAppender(e *env, life *Lifecycle, partitions *Partitions, monitor *health.Monitor) *Appender {
+	a := &Appender{env: e, life: life, partitions: partitions, health: monitor, barriers: map[dsv.Partition]*barrierQueue{}}
+	for _, p := range partitions.all {
 		a.barriers[p.id] = new(barrierQueue)
 	}
 	return a
@@ -65,7 +65,7 @@ func newAppender(e *env, life *Lifecycle, parts *Partitions, monitor *health.Mon
 // Append encodes a record and hands it to the log. Unless Append fails or done is nil, done is called with the
 // offset once the log has answered.
 func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
-	if a.parts.LogClosed(p) {
+	if a.partitions.LogClosed(p) {
 		return state.ErrLogClosed
 	}
 	body, err := meta.Encode(rec)
@@ -80,8 +80,8 @@ func (a *Appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, 
 // If the record gets an offset that k other holders have applied already, the log has lost their records, and this node
 // stops the partition.
 func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
-	applied := a.parts.Applied(p)
-	ahead := a.parts.get(p).peersOffset.Load()
+	applied := a.partitions.Applied(p)
+	ahead := a.partitions.get(p).peersOffset.Load()
 	var at int64
 	done := make(chan error, 1)
 	err = a.Append(p, rec, func(offset int64, err error) {
@@ -95,7 +95,7 @@ func (a *Appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record
 	case err := <-done:
 		taken := applied < at && at <= ahead && sameGeneration(at, ahead)
 		if err == nil && taken {
-			a.parts.stopForPeers(a.parts.get(p), stopLostElsewhere)
+			a.partitions.stopForPeers(a.partitions.get(p), stopLostElsewhere)
 			return at, true, a.health.CanRead(p)
 		}
 		return at, true, err

@@ -31,14 +31,14 @@ const retriesPerLogLine = 60
 // and applyLatched (keeps Prepare out) to applyInStoreTxn, which writes it. publish then wakes those who wait.
 type applier struct {
 	*env
-	db       *Database
-	parts    *Partitions
-	identity *StoreIdentity
-	shards   *Shards
-	holders  *holderTracker
-	notifier *Notifier
-	recent   *RecentRecords
-	puller   *puller
+	db            *Database
+	partitions    *Partitions
+	identity      *StoreIdentity
+	shards        *Shards
+	holderChanges *holderTracker
+	notifier      *Notifier
+	recent        *RecentRecords
+	puller        *puller
 
 	fail      func(error)
 	onBarrier func(p dsv.Partition, nonce uint64) // Appender.barrierApplied; is called inside the transaction
@@ -96,20 +96,20 @@ func (a *applier) run(ctx context.Context) {
 func (a *applier) decode(rec commitlog.Record) entry {
 	e := entry{Record: rec, body: meta.Decode(rec.Body)}
 	if e.body != nil && rec.Partition != commitlog.Control {
-		e.commits = meta.ReadCommits(e.body, a.quorum.N, a.shards.roots.verify, a.shards.prepares.read)
+		e.commits = meta.DecodeCommits(e.body, a.quorum.N, a.shards.roots.verify, a.shards.prepares.read)
 	}
 	return e
 }
 
 // stopDiverged stops a partition whose log does not continue what this node has applied.
 func (a *applier) stopDiverged(d commitlog.Divergence) {
-	p := a.parts.get(d.Partition)
+	p := a.partitions.get(d.Partition)
 	stop := state.Stop{Reason: state.RecordsLost, Detail: d.Reason}
 	if d.Begin > max(p.currentHead().Offset+1, a.log.FirstOffset()) {
 		stop = stopTrimmed
 	}
 	p.stop.Store(&stop)
-	a.parts.leaveIfClosed()
+	a.partitions.leaveIfClosed()
 	a.logger.Error("the log no longer matches what this node has applied; the partition stops",
 		"partition", d.Partition, "reason", d.Reason)
 }
@@ -202,7 +202,7 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 		}
 	}
 	defer a.shards.latch.lock(latched...)()
-	out, err := a.applyTxn(ctx, records)
+	out, err := a.applyInStoreTxn(ctx, records)
 	if err != nil {
 		return err
 	}
@@ -213,8 +213,8 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 	return out.fatal
 }
 
-// applyTxn applies records, and stores their offsets, in one store transaction.
-func (a *applier) applyTxn(ctx context.Context, records []entry) (*batchEffects, error) {
+// applyInStoreTxn applies records, and stores their offsets, in one store transaction.
+func (a *applier) applyInStoreTxn(ctx context.Context, records []entry) (*batchEffects, error) {
 	tx, err := a.db.store.Begin(ctx, store.ReadWriteReserve)
 	if err != nil {
 		return nil, err
@@ -225,16 +225,16 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*batchEffects,
 	machines := meta.NewApplier(tx)
 	newest := map[dsv.Partition]entry{}
 	for _, rec := range records {
-		if a.parts.get(rec.Partition).stopped() || a.logClosed(rec.Partition, out) {
+		if a.partitions.get(rec.Partition).stopped() || a.logClosed(rec.Partition, out) {
 			continue
 		}
 		newest[rec.Partition] = rec
 		out.records = append(out.records, rec.Record)
 		hook.BeforeRecord(tx, a.log.Scope, rec.Record)
 		if rec.Partition == commitlog.Control {
-			err = a.applySetting(tx, rec, out)
+			err = a.applyControlRecord(tx, rec, out)
 		} else {
-			err = a.applyRecord(tx, machines, rec, out)
+			err = a.applyDataRecord(tx, machines, rec, out)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
@@ -246,10 +246,10 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*batchEffects,
 	commit := tx.CommitNoSync
 	if out.settings {
 		// This waits for the disk, because a node that starts without the log must know what was revoked.
-		commit = func() error { return a.parts.cache.Commit(ctx, tx) }
+		commit = func() error { return a.partitions.cache.Commit(ctx, tx) }
 	}
 	for _, rec := range newest {
-		if err := a.putEpoch(tx, rec); err != nil {
+		if err := a.putLeaderEpoch(tx, rec); err != nil {
 			return nil, err
 		}
 	}
@@ -265,20 +265,20 @@ func (a *applier) applyTxn(ctx context.Context, records []entry) (*batchEffects,
 // logClosed is like Partitions.LogClosed, but also considers the CONFIGs in out, which are not published yet.
 func (a *applier) logClosed(p dsv.Partition, out *batchEffects) bool {
 	if conf, ok := out.confs[p]; ok {
-		return a.parts.closesLog(&conf)
+		return a.partitions.closesLog(&conf)
 	}
-	return a.parts.LogClosed(p)
+	return a.partitions.LogClosed(p)
 }
 
-// epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
-const epochRowSize = 4 + 16
+// leaderEpochRowSize is the size of the row under state.LeaderEpochKey: a leader epoch and a topic id.
+const leaderEpochRowSize = 4 + 16
 
 // putLeaderEpoch stores Kafka's leader epoch, which is unrelated to the epoch of a CONFIG, and the topic of a
 // partition's newest record. A pulled record keeps the stored topic, because Kafka may not have reported the topic's id
 // yet, or may have a new topic of that name.
-func (a *applier) putEpoch(tx store.Txn, rec entry) error {
-	key := state.EpochKey(rec.Partition)
-	row := make([]byte, epochRowSize)
+func (a *applier) putLeaderEpoch(tx store.Txn, rec entry) error {
+	key := state.LeaderEpochKey(rec.Partition)
+	row := make([]byte, leaderEpochRowSize)
 	if rec.pulled {
 		stored, err := store.Value(tx, key)
 		if err != nil {
@@ -300,11 +300,11 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 		for _, p := range r.Partitions.all {
 			head := p.currentHead()
 			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.AppendTime, Epoch: -1}
-			row, err := store.Value(tx, state.EpochKey(p.id))
+			row, err := store.Value(tx, state.LeaderEpochKey(p.id))
 			if err != nil {
 				return err
 			}
-			if len(row) == epochRowSize { // There is no row if the partition was installed from a checkpoint.
+			if len(row) == leaderEpochRowSize { // There is no row if the partition was installed from a checkpoint.
 				c.Epoch = int32(binary.BigEndian.Uint32(row))
 				copy(c.TopicID[:], row[4:])
 			}
@@ -315,8 +315,8 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	return from, err
 }
 
-// applySetting applies one record of the control topic.
-func (a *applier) applySetting(tx store.Txn, rec entry, out *batchEffects) error {
+// applyControlRecord applies one record of the control topic.
+func (a *applier) applyControlRecord(tx store.Txn, rec entry, out *batchEffects) error {
 	setting, err := control.Apply(tx, a.log.Scope, rec.Record, rec.body)
 	if err != nil {
 		return err
@@ -335,7 +335,7 @@ func (a *applier) applySetting(tx store.Txn, rec entry, out *batchEffects) error
 
 // applyDataRecord applies one record of the log topic, which has the secrets. The state machine changes the metadata,
 // and this node then changes its own rows to match, in the same store transaction.
-func (a *applier) applyRecord(tx store.Txn, machines *meta.Applier, rec entry, out *batchEffects) error {
+func (a *applier) applyDataRecord(tx store.Txn, machines *meta.Applier, rec entry, out *batchEffects) error {
 	eff, err := machines.Apply(meta.Input{
 		Partition:  rec.Partition,
 		Offset:     rec.Offset,
@@ -391,13 +391,13 @@ func (a *applier) handleCommits(tx store.Txn, rec entry, eff *meta.Effects, out 
 // handleConfig acts on a CONFIG that has taken effect in a partition.
 func (a *applier) handleConfig(tx store.Txn, rec entry, eff meta.Effects, out *batchEffects) error {
 	p, conf := rec.Partition, *eff.Config
-	if err := a.parts.checkConfig(conf); err != nil {
+	if err := a.partitions.checkConfig(conf); err != nil {
 		return err
 	}
 	// An old CONFIG may name an old member key. So a mismatch stops the replica only if the key changes after this node
 	// has caught up with the log.
 	mismatch := a.identity.checkMemberKey(conf)
-	if mismatch != nil && a.parts.get(p).caughtUp.Load() && conf.Epoch >= a.parts.Config().Epoch {
+	if mismatch != nil && a.partitions.get(p).caughtUp.Load() && conf.Epoch >= a.partitions.Config().Epoch {
 		out.fatal = mismatch
 	}
 	out.confs[p] = conf
@@ -419,7 +419,7 @@ func (a *applier) handleJoin(tx store.Txn, rec entry, eff meta.Effects, out *bat
 	join := eff.Join
 	out.joins = append(out.joins, rec.Partition)
 	if join.Node != a.node {
-		if eff.Head.HoldersChangedAt == rec.Offset && a.parts.get(rec.Partition).caughtUp.Load() {
+		if eff.Head.HoldersChangedAt == rec.Offset && a.partitions.get(rec.Partition).caughtUp.Load() {
 			a.logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen",
 				"member", join.Node, "partition", rec.Partition)
 		}
@@ -441,7 +441,7 @@ func (a *applier) handleJoin(tx store.Txn, rec entry, eff meta.Effects, out *bat
 func (a *applier) publish(out *batchEffects) {
 	a.shards.publish(&out.shards)
 	for _, p := range out.newRanks {
-		a.parts.get(p).newRank.Store(true)
+		a.partitions.get(p).newRank.Store(true)
 	}
 
 	// The stores come first, then the CONFIGs, then the heads. holderTracker.poll reads them in reverse order.
@@ -449,21 +449,21 @@ func (a *applier) publish(out *batchEffects) {
 		out.fatal = cmp.Or(a.reloadStores(p), out.fatal)
 	}
 	for p, c := range out.confs {
-		a.parts.get(p).conf.Store(&c)
+		a.partitions.get(p).conf.Store(&c)
 	}
 	if len(out.confs) > 0 {
 		a.announceConfig()
 	}
 	a.notifier.noteCommits(out.events) // This comes first, because a caller that has seen a head may call LastChange.
 	for _, h := range out.heads {
-		a.parts.get(h.Partition).setHead(h)
-		a.holders.headApplied(h)
+		a.partitions.get(h.Partition).setHead(h)
+		a.holderChanges.headApplied(h)
 	}
 
 	a.notifier.deliver(out.events)
 	a.recent.add(out.records, out.heads)
 	if len(out.confs) > 0 {
-		a.parts.leaveIfClosed()
+		a.partitions.leaveIfClosed()
 	}
 }
 
@@ -480,7 +480,7 @@ func (a *applier) reloadStores(p dsv.Partition) error {
 
 // announceConfig calls onConfig if there is a newer CONFIG than at its last call.
 func (a *applier) announceConfig() {
-	conf := a.parts.Config()
+	conf := a.partitions.Config()
 	if a.onConfig != nil && conf.Epoch > a.announced {
 		a.announced = conf.Epoch
 		a.onConfig(conf)

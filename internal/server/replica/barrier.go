@@ -24,8 +24,8 @@ const (
 
 // barrierQueue has the barriers of one partition. One is under way at a time, and at most one more waits.
 type barrierQueue struct {
-	nonce  atomic.Uint64 // of the BARRIER under way; 0 once that is applied
-	synced atomic.Bool   // SyncClock has applied what was in the log at the start
+	nonce    atomic.Uint64 // of the BARRIER under way; 0 once that is applied
+	caughtUp atomic.Bool   // CatchUpForWrite has applied what was in the log at the start
 
 	mu     sync.Mutex
 	newest *barrier
@@ -98,7 +98,7 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	if err := a.health.CanRead(p); err != nil {
 		return dsv.Position{}, err
 	}
-	before := a.parts.Applied(p)
+	before := a.partitions.Applied(p)
 	rec := meta.BarrierRecord()
 	rec.GetBarrier().Nonce = rand.Uint64() | 1
 	a.barriers[p].nonce.Store(rec.GetBarrier().Nonce)
@@ -115,10 +115,10 @@ func (a *Appender) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	pos := dsv.Position{Partition: p, Offset: offset}
 	ctx, cancel := context.WithTimeout(context.Background(), barrierTimeout)
 	defer cancel()
-	if err := a.parts.WaitApplied(ctx, pos); err != nil {
+	if err := a.partitions.WaitApplied(ctx, pos); err != nil {
 		return pos, LogError(err)
 	}
-	if a.barriers[p].nonce.Load() == 0 || a.parts.LogClosed(p) {
+	if a.barriers[p].nonce.Load() == 0 || a.partitions.LogClosed(p) {
 		return pos, nil
 	}
 	a.env.logger.Error("Kafka has given an offset to a record of this node, and has another record there", "partition", p)
@@ -133,18 +133,18 @@ func (a *Appender) barrierApplied(p dsv.Partition, nonce uint64) {
 // CatchUpForWrite runs a barrier once after the start, and whenever k other holders are ahead. A gateway calls it
 // before it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is
 // lost.
-func (a *Appender) SyncClock(ctx context.Context, p dsv.Partition) error {
-	if a.ClockSynced(p) {
+func (a *Appender) CatchUpForWrite(ctx context.Context, p dsv.Partition) error {
+	if a.CaughtUpForWrite(p) {
 		return nil
 	}
 	_, err := a.Barrier(ctx, p)
 	if err == nil {
-		a.barriers[p].synced.Store(true)
+		a.barriers[p].caughtUp.Store(true)
 	}
 	return err
 }
 
-// ClockSynced reports whether SyncClock would return without a barrier.
-func (a *Appender) ClockSynced(p dsv.Partition) bool {
-	return a.barriers[p].synced.Load() && a.parts.Applied(p) >= a.parts.get(p).peersOffset.Load()
+// CaughtUpForWrite reports whether CatchUpForWrite would return without a barrier.
+func (a *Appender) CaughtUpForWrite(p dsv.Partition) bool {
+	return a.barriers[p].caughtUp.Load() && a.partitions.Applied(p) >= a.partitions.get(p).peersOffset.Load()
 }

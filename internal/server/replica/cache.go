@@ -20,10 +20,10 @@ var errCacheStale = retryLater("this node has not heard from its store for 10 s,
 	"so it cannot tell which tokens are valid; use another node")
 
 // Cache returns the settings cache.
-func (se *Settings) Cache() *cache.Cache { return se.parts.cache }
+func (se *Settings) Cache() *cache.Cache { return se.partitions.cache }
 
 func (se *Settings) openCache(cfg Config) (err error) {
-	se.parts.cache, err = cache.Open(se.life.tasks.Ctx, cache.Config{
+	se.partitions.cache, err = cache.Open(se.life.tasks.Ctx, cache.Config{
 		Store:       cfg.Store,
 		Logger:      se.env.logger,
 		MinInterval: cfg.ReloadMin,
@@ -34,7 +34,7 @@ func (se *Settings) openCache(cfg Config) (err error) {
 
 // cacheLoop runs the cache, and stops the replica if the store is damaged or lost.
 func (se *Settings) cacheLoop(ctx context.Context) {
-	err := se.parts.cache.Run(ctx)
+	err := se.partitions.cache.Run(ctx)
 	if errors.Is(err, control.ErrDigest) {
 		err = fmt.Errorf("%w: %w", state.ErrDamaged, err)
 	}
@@ -45,7 +45,7 @@ func (se *Settings) cacheLoop(ctx context.Context) {
 
 // VerifyStore is cache.Cache.Verify, with errors for a client.
 func (se *Settings) VerifyStore(ctx context.Context, reload uint64) (dsv.StoreReport, error) {
-	report, err := se.parts.cache.Verify(ctx, reload)
+	report, err := se.partitions.cache.Verify(ctx, reload)
 	report.Node = se.env.node
 	if errors.Is(err, control.ErrDigest) {
 		return report, dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("the settings in the store of %s are damaged, "+
@@ -54,10 +54,10 @@ func (se *Settings) VerifyStore(ctx context.Context, reload uint64) (dsv.StoreRe
 	return report, se.db.clientError(err)
 }
 
-func (se *Settings) cacheStale() bool { return se.parts.cache.Staleness() >= cache.MaxStaleness }
+func (se *Settings) cacheStale() bool { return se.partitions.cache.Staleness() >= cache.MaxStaleness }
 
 func (se *Settings) detectDrift() *health.Finding {
-	stats := se.parts.cache.Stats()
+	stats := se.partitions.cache.Stats()
 	if time.Since(stats.LastDriftAt) >= driftFindingTTL {
 		return nil
 	}

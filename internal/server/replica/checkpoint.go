@@ -47,12 +47,12 @@ const (
 // would have records deleted at once, or never.
 type checkpointer struct {
 	*env
-	tasks    *Tasks
-	db       *Database
-	parts    *Partitions
-	identity *StoreIdentity
-	appender *Appender
-	health   *health.Monitor
+	tasks      *Tasks
+	db         *Database
+	partitions *Partitions
+	identity   *StoreIdentity
+	appender   *Appender
+	health     *health.Monitor
 
 	logRetention time.Duration
 	incarnation  dsv.Incarnation
@@ -78,7 +78,7 @@ func (c *checkpointer) run(ctx context.Context) {
 	every := min(max(c.logRetention/4, time.Second), maxTrimInterval)
 	for wait := time.Second; sleep.For(ctx, wait); wait = every {
 		marked := false
-		for _, p := range c.parts.data {
+		for _, p := range c.partitions.data {
 			if !c.follows(p) {
 				continue
 			}
@@ -105,7 +105,7 @@ func (c *checkpointer) follows(p *partitionState) bool {
 // that has its shards. A new store does not qualify, because the brokers could show it any history. Nor does a spare:
 // writes go on without spares, so the brokers could hold back any number of them.
 func (c *checkpointer) participates(p dsv.Partition) bool {
-	return c.parts.Config().Holds(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
+	return c.partitions.Config().Holds(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
 }
 
 func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {
@@ -215,7 +215,7 @@ func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) boo
 // logTruncated reports whether any partition is truncated. Nodes that have read the lost records go on, but a node
 // with an empty disk cannot start.
 func (c *checkpointer) logTruncated() bool {
-	return slices.ContainsFunc(c.parts.all, func(p *partitionState) bool {
+	return slices.ContainsFunc(c.partitions.all, func(p *partitionState) bool {
 		row, err := c.readRow(p.id)
 		return err == nil && c.truncated(p.id, row)
 	})
@@ -225,7 +225,7 @@ func (c *checkpointer) logTruncated() bool {
 // before it returns.
 func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
 	p := mark.Partition
-	if !c.parts.get(p).caughtUp.Load() || !c.participates(p) {
+	if !c.partitions.get(p).caughtUp.Load() || !c.participates(p) {
 		return nil
 	}
 	busy := &c.progress[p].busy
@@ -340,7 +340,7 @@ func (c *checkpointer) appendWithRetry(ctx context.Context, p dsv.Partition, rec
 	deadline := time.Now().Add(hook.Override(hook.CheckpointStall, checkpointStallTimeout))
 	for {
 		_, _, err := c.appender.send(ctx, p, rec)
-		done := err == nil || c.parts.get(p).stopped() || time.Now().After(deadline)
+		done := err == nil || c.partitions.get(p).stopped() || time.Now().After(deadline)
 		if done || !sleep.For(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
 		}

@@ -34,9 +34,9 @@ func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out 
 	if err != nil {
 		return err
 	}
-	staged := st != nil && !st.Aborted && [32]byte(st.Prepare) == d.Digest
-	keep := committed && staged
-	if st != nil && !keep {
+	hasItsShards := st != nil && !st.Aborted && [32]byte(st.Prepare) == d.Digest
+	keepShards := committed && hasItsShards
+	if st != nil && !keepShards {
 		if err := dropStagedShards(tx, d.Tx, st, out); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out 
 		if err := s.dropDestroyedBy(tx, d, i, budget, out); err != nil {
 			return err
 		}
-		if rank < 0 || !meta.HasShards(o.Kind) || keep {
+		if rank < 0 || !meta.HasShards(o.Kind) || keepShards {
 			continue
 		}
 		missing := state.MissingShard{
@@ -71,7 +71,7 @@ func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out 
 // repairDue returns when to repair a shard that did not come with its COMMIT. While this node is catching up with the
 // log, no shard is on its way, so the repair is due at once.
 func (s *Shards) repairDue(p dsv.Partition) time.Time {
-	if !s.parts.get(p).caughtUp.Load() {
+	if !s.partitions.get(p).caughtUp.Load() {
 		return time.Now()
 	}
 	return time.Now().Add(lateShardGrace)

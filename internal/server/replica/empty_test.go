@@ -36,7 +36,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 			if err := n.Rep.Health.Check(health.DelaysStart); !n.Rep.Health.Has(health.EmptyDisk) || err == nil || !strings.Contains(err.Error(), "is it mounted?") || !n.Rep.Health.Has(health.PreventsServing) {
 				t.Errorf("%s: %v", what, err)
 			}
-			if !c.Nodes[1].Rep.Partitions.IsCurrentStore(0, n.ID, before) {
+			if !c.Nodes[1].Rep.Partitions.IsActiveStore(0, n.ID, before) {
 				t.Errorf("%s: another store is in force", what)
 			}
 		}

@@ -24,7 +24,7 @@ type FetchRequest struct {
 	Probe bool
 	// ShardOnly means that the requester needs no evidence of the newest state, because it knows the version already or
 	// may return an older one. Then even a store that has not joined responds.
-	Local bool
+	ShardOnly bool
 	// Next is the first offset that the requester has not applied. A holder that has not applied it either need not
 	// look the secret up.
 	Next int64
@@ -81,18 +81,18 @@ func (a *FetchResponse) Wipe() {
 //
 // The caller must have authorized the request.
 func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
-	p := s.parts.PartitionOf(q.Path.NS)
+	p := s.partitions.PartitionOf(q.Path.NS)
 	if err := s.health.CanRead(p); err != nil {
 		return FetchResponse{}, err
 	}
-	rank, err := s.parts.Rank(q.Path.NS)
+	rank, err := s.partitions.Rank(q.Path.NS)
 	if err != nil {
 		return FetchResponse{}, err
 	}
-	if !q.Local && !s.identity.joined(p) {
+	if !q.ShardOnly && !s.identity.joined(p) {
 		return FetchResponse{}, ErrNotJoined
 	}
-	holdersChangedAt := s.parts.Head(p).HoldersChangedAt
+	holdersChangedAt := s.partitions.Head(p).HoldersChangedAt
 	// The staged transactions are read before the snapshot, so one that is decided meanwhile shows in at least one of
 	// the two.
 	a := s.Undecided(q)
@@ -210,7 +210,7 @@ func (s *Shards) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank i
 	if row == nil {
 		return state.ShardMissing, nil, nil
 	}
-	b, err := s.seal.Open(path, set, rank, row)
+	b, err := s.cipher.Open(path, set, rank, row)
 	if err != nil {
 		return state.ShardDamaged, nil, nil
 	}
@@ -226,7 +226,7 @@ func (s *Shards) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank i
 // It is also ShardNotAsked if the shard is as it was stored, but differs from a digest out of an earlier log. That
 // digest may come from a forged snapshot, and a repair would then replace the genuine shard with a forged one.
 func (s *Shards) readVerified(tx store.Txn, v meta.Version) (state.ShardState, []byte, error) {
-	rank, err := s.parts.Rank(v.Path.NS)
+	rank, err := s.partitions.Rank(v.Path.NS)
 	if errors.Is(err, ErrNotHolder) || rank >= len(v.Digests) {
 		return state.ShardNotAsked, nil, nil
 	}

@@ -61,7 +61,7 @@ func (r *Replica) registerDetectors(cfg Config) {
 	h.Register(r.checkpointer.detectTrimRefused, health.TrimRefused)
 
 	// The store.
-	h.Register(r.holders.detectUnconfirmed, health.HoldersUnconfirmed)
+	h.Register(r.holderChanges.detectUnconfirmed, health.HoldersUnconfirmed)
 	h.Register(r.joiner.detectReplaced, health.StoreReplaced)
 	r.registerIf(health.StoreFilling, r.Shards.Filling, errStoreFilling)
 	h.Register(r.Shards.detectUndecided, health.WriteUndecided)
@@ -177,16 +177,16 @@ func (ps *Partitions) detectNoState() *health.Finding {
 
 // detectStarting finds out whether this node has yet to read or join a partition that has not stopped.
 func (j *joiner) detectStarting() *health.Finding {
-	incomplete := lists.Count(j.parts.data, func(p *partitionState) bool {
+	incomplete := lists.Count(j.partitions.data, func(p *partitionState) bool {
 		return !p.stopped() && (!p.caughtUp.Load() || !j.identity.joined(p.id))
 	})
 	switch {
-	case slices.ContainsFunc(j.parts.all, func(p *partitionState) bool { return !j.parts.isMember(p) }):
+	case slices.ContainsFunc(j.partitions.all, func(p *partitionState) bool { return !j.partitions.isMember(p) }):
 		return health.NotMember.Newf(
 			"the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
 	case incomplete > 0:
-		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(j.parts.data)-incomplete, len(j.parts.data))
-	case !j.parts.control.caughtUp.Load() && !j.parts.control.stopped():
+		return health.CatchingUp.Newf("catching up with the log, %d of %d partitions", len(j.partitions.data)-incomplete, len(j.partitions.data))
+	case !j.partitions.control.caughtUp.Load() && !j.partitions.control.stopped():
 		return health.CatchingUp.Newf("reading the settings from the log")
 	}
 	return nil
@@ -206,7 +206,7 @@ func (ps *Partitions) StartupProgress() (sum int64) {
 // detectSettingsDiverged finds out whether the control topic has stopped here, while a token may be revoked elsewhere.
 // If fewer than k other nodes still apply that topic, no token can be revoked, and the cluster keeps serving.
 func (se *Settings) detectSettingsDiverged() *health.Finding {
-	stop := se.parts.StopOf(commitlog.Control)
+	stop := se.partitions.StopOf(commitlog.Control)
 	if !stop.Stopped() {
 		return nil
 	}
@@ -223,11 +223,11 @@ func (se *Settings) detectSettingsDiverged() *health.Finding {
 func (se *Settings) mayMissRevocations() bool {
 	filling := se.shards.Filling()
 	recognized := func(p *partitionState) bool { return se.identity.recognized(p.id) }
-	if filling && !slices.ContainsFunc(se.parts.data, recognized) { // The others do not admit it, so they tell it nothing.
+	if filling && !slices.ContainsFunc(se.partitions.data, recognized) { // The others do not admit it, so they tell it nothing.
 		return true
 	}
 	// A restore revokes the old tokens ahead of the CONFIG that has this node's new key.
-	conf := se.parts.ConfigOf(commitlog.Control)
+	conf := se.partitions.ConfigOf(commitlog.Control)
 	return conf.Generation < se.env.log.Generation() && (filling || se.identity.checkMemberKey(*conf) != nil)
 }
 
@@ -236,7 +236,7 @@ func (se *Settings) mayMissRevocations() bool {
 // for a reader.
 func (se *Settings) detectMissedSetting() *health.Finding {
 	view := se.sync.view()
-	if view.missedRevision <= se.parts.Tokens().Revision() {
+	if view.missedRevision <= se.partitions.Tokens().Revision() {
 		return nil
 	}
 	refusal := *dsv.AsError(view.stuckBy.Cause)
@@ -247,8 +247,8 @@ func (se *Settings) detectMissedSetting() *health.Finding {
 // tokensStale reports whether other nodes have newer settings, and this node may not go on without them: it is still
 // starting, or has lacked them for maxBehind.
 func (se *Settings) tokensStale() bool {
-	view, own := se.sync.view(), se.parts.Tokens().Revision()
-	if view.startRevision > own && !se.parts.control.caughtUp.Load() {
+	view, own := se.sync.view(), se.partitions.Tokens().Revision()
+	if view.startRevision > own && !se.partitions.control.caughtUp.Load() {
 		return true
 	}
 	return view.revision > own && time.Since(view.behindSince) >= maxBehind

@@ -20,15 +20,15 @@ const (
 
 // Freshness reports how up to date this node's copy is. Its methods look alike, but each proves something else.
 type Freshness struct {
-	env      *env
-	health   *health.Monitor
-	life     *Lifecycle
-	parts    *Partitions
-	appender *Appender
-	shards   *Shards
-	sync     *SyncMonitor
-	applier  *applier
-	puller   *puller
+	env        *env
+	health     *health.Monitor
+	life       *Lifecycle
+	partitions *Partitions
+	appender   *Appender
+	shards     *Shards
+	sync       *SyncMonitor
+	applier    *applier
+	puller     *puller
 }
 
 // InSync reports whether this node has all its shards, as far as it knows: it keeps up with the log, has scrubbed its
@@ -38,7 +38,7 @@ func (f *Freshness) InSync() bool {
 	if !f.shards.knowsMissing() || f.shards.counts.missing.Load() != 0 {
 		return false
 	}
-	return !f.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(f.parts.all, (*partitionState).outOfSync)
+	return !f.health.Has(health.DelaysStart, health.LogDamaged) && !slices.ContainsFunc(f.partitions.all, (*partitionState).outOfSync)
 }
 
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds while
@@ -64,13 +64,13 @@ func (f *Freshness) ProbeFresh(skipQuiet bool) bool {
 	ctx, cancel := context.WithTimeout(f.life.tasks.Ctx, freshTimeout)
 	defer cancel()
 	ends := f.env.log.Ends(ctx)
-	fresh := make([]bool, len(f.parts.all))
+	fresh := make([]bool, len(f.partitions.all))
 	// All partitions are tested at once, because there may be a thousand, and Kafka may be far away.
-	lists.Parallel(f.parts.all, func(i int, p *partitionState) {
+	lists.Parallel(f.partitions.all, func(i int, p *partitionState) {
 		switch {
-		case skipQuiet && f.parts.LogClosed(p.id):
+		case skipQuiet && f.partitions.LogClosed(p.id):
 			fresh[i] = true
-		case p == f.parts.control, skipQuiet && f.shards.staged[p.id].empty():
+		case p == f.partitions.control, skipQuiet && f.shards.staged[p.id].empty():
 			fresh[i] = f.reachesEnd(ctx, p, ends)
 		default:
 			fresh[i] = f.passesBarrier(ctx, p, !skipQuiet)
@@ -85,7 +85,7 @@ func (f *Freshness) reachesEnd(ctx context.Context, p *partitionState, ends map[
 	if !known || f.env.log.GoneTopics() != "" || p.stopped() {
 		return false
 	}
-	return f.parts.await(ctx, p, end-1) == nil
+	return f.partitions.await(ctx, p, end-1) == nil
 }
 
 // passesBarrier reports whether a barrier passes, and with confirm also whether other holders share the state after it.
@@ -93,7 +93,7 @@ func (f *Freshness) passesBarrier(ctx context.Context, p *partitionState, confir
 	if _, err := f.appender.Barrier(ctx, p.id); err != nil {
 		return false
 	}
-	applied := f.parts.Applied(p.id)
+	applied := f.partitions.Applied(p.id)
 	for confirm && p.agreedOffset() < applied {
 		time.Sleep(50 * time.Millisecond)
 		if ctx.Err() != nil {
@@ -114,13 +114,13 @@ func (f *Freshness) CheckIsolation() error {
 	ctx, cancel := context.WithTimeout(f.life.running, time.Second)
 	defer cancel()
 	end, err := f.env.log.EndOffset(ctx, commitlog.Control)
-	if err == nil && f.parts.Idle(0) >= isolatedAfter {
+	if err == nil && f.partitions.Idle(0) >= isolatedAfter {
 		// A stale leader reports its old end offset, but accepts no record. The BARRIER goes to partition 0, because
 		// the control topic has no tail.
 		_, err = f.appender.Barrier(ctx, 0)
 	}
-	followsLog := err == nil && !f.parts.anyLogClosed() && !f.parts.control.stopped()
-	if followsLog && f.parts.Applied(commitlog.Control) >= end-1 {
+	followsLog := err == nil && !f.partitions.anyLogClosed() && !f.partitions.control.stopped()
+	if followsLog && f.partitions.Applied(commitlog.Control) >= end-1 {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, "+
@@ -130,13 +130,13 @@ func (f *Freshness) CheckIsolation() error {
 // Lag returns how old an answer from this node's copy of a partition may be. It is 0 while the node follows the log
 // and keeps up with the others. Otherwise it is the time since the newest record, and at least 1 ms.
 func (f *Freshness) Lag(id dsv.Partition) time.Duration {
-	p := f.parts.get(id)
-	readsKafka := f.parts.readsKafka(p) && !f.env.log.Blocked(id)
+	p := f.partitions.get(id)
+	readsKafka := f.partitions.readsKafka(p) && !f.env.log.Blocked(id)
 	applying := !p.stopped() && !f.applier.isBlocked()
 	if (readsKafka || f.Pulling(id)) && applying && !p.behind() {
 		return 0
 	}
-	lag := f.parts.Idle(id) // This counts from the start at most.
+	lag := f.partitions.Idle(id) // This counts from the start at most.
 	if t := p.currentHead().T; t > 0 {
 		lag = max(lag, time.Since(time.UnixMicro(t)))
 	}

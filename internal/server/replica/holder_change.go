@@ -40,24 +40,24 @@ var ErrHoldersUnconfirmed = retryLater("a disk, a member or a key has changed, a
 // that were current before the change have not applied it. Any k answers then include one that names the change.
 type holderTracker struct {
 	*env
-	tasks    *Tasks
-	db       *Database
-	parts    *Partitions
-	identity *StoreIdentity
+	tasks      *Tasks
+	db         *Database
+	partitions *Partitions
+	identity   *StoreIdentity
 
 	confirmed []atomic.Int64 // by partition: all changes up to this offset are confirmed
 	changed   chan struct{}  // is signaled after a change
 }
 
-func newHolderTracker(e *env, tasks *Tasks, db *Database, parts *Partitions, identity *StoreIdentity) *holderTracker {
+func newHolderTracker(e *env, tasks *Tasks, db *Database, partitions *Partitions, identity *StoreIdentity) *holderTracker {
 	return &holderTracker{
-		env:       e,
-		tasks:     tasks,
-		db:        db,
-		parts:     parts,
-		identity:  identity,
-		confirmed: make([]atomic.Int64, len(parts.data)),
-		changed:   make(chan struct{}, 1),
+		env:        e,
+		tasks:      tasks,
+		db:         db,
+		partitions: partitions,
+		identity:   identity,
+		confirmed:  make([]atomic.Int64, len(partitions.data)),
+		changed:    make(chan struct{}, 1),
 	}
 }
 
@@ -87,7 +87,7 @@ func (o *holderTracker) headApplied(h meta.Head) {
 }
 
 func (o *holderTracker) anyUnconfirmed() bool {
-	return slices.ContainsFunc(o.parts.data, func(p *partitionState) bool {
+	return slices.ContainsFunc(o.partitions.data, func(p *partitionState) bool {
 		return p.currentHead().HoldersChangedAt > o.confirmed[p.id].Load()
 	})
 }
@@ -103,7 +103,7 @@ func (o *holderTracker) detectUnconfirmed() *health.Finding {
 // node that joins again and again would keep all others from writing. That is safe, because what is staged is on
 // the disk before this store applies them.
 func (o *holderTracker) await(ctx context.Context, p dsv.Partition) error {
-	newest := o.parts.Head(p).HoldersChangedAt
+	newest := o.partitions.Head(p).HoldersChangedAt
 	deadline := time.Now().Add(confirmTimeout)
 	for newest > o.confirmed[p].Load() {
 		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(deadline) {
@@ -148,8 +148,8 @@ type holderPoll struct {
 func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Duration) error {
 	pollCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	polls := make([]holderPoll, len(o.parts.data))
-	for i, p := range o.parts.data {
+	polls := make([]holderPoll, len(o.partitions.data))
+	for i, p := range o.partitions.data {
 		// The head, the CONFIG and the stores are read in this order. See applier.publish.
 		polls[i].newest = p.currentHead().HoldersChangedAt
 		if conf := p.conf.Load(); conf != nil {
@@ -163,7 +163,7 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 		node   dsv.NodeID
 		owners []*wire.HolderChanges // nil, or one for each partition
 	}
-	members := o.parts.Config().Members
+	members := o.partitions.Config().Members
 	answers := make(chan answer, len(members))
 	for _, m := range members {
 		if m == o.node {
@@ -198,10 +198,10 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 // report returns this node's answer to a poll, for each partition.
 func (o *holderTracker) report() []*wire.HolderChanges {
 	var report []*wire.HolderChanges
-	for _, p := range o.parts.data {
+	for _, p := range o.partitions.data {
 		change := &wire.HolderChanges{Applied: -1, Known: o.confirmed[p.id].Load()}
 		head := p.currentHead() // The stores, which are read afterwards, are then at least as new.
-		if s := o.parts.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
+		if s := o.partitions.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
 			change.Applied = head.HoldersChangedAt
 			change.Since = s.Since
 		}
@@ -220,8 +220,8 @@ func Unjoined(report *wire.Info, p dsv.Partition) bool {
 // storeConfirmed durably notes what the answers so far confirm, and then publishes it.
 func (o *holderTracker) storeConfirmed(ctx context.Context, polls []holderPoll) error {
 	advanced := map[dsv.Partition]int64{}
-	members := o.parts.Config().Members
-	for _, p := range o.parts.data {
+	members := o.partitions.Config().Members
+	for _, p := range o.partitions.data {
 		before := o.confirmed[p.id].Load()
 		if at := polls[p.id].confirmedUpTo(before, members, o.quorum.K); at > before {
 			advanced[p.id] = at

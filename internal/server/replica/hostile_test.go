@@ -54,7 +54,7 @@ func newReader(t testing.TB) *reader {
 	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	r.rep, err = New(Config{Node: "n1", ClusterID: r.conf.ClusterID, Quorum: r.conf.Q, Partitions: 1,
-		Store: st, Log: new(commitlog.Log), RowKey: dsv.SecretOf(make([]byte, 32)), MemberKey: dsv.SecretOf(seed), Clean: true})
+		Store: st, Log: new(commitlog.Log), ShardCipherKey: dsv.SecretOf(make([]byte, 32)), MemberKey: dsv.SecretOf(seed), Clean: true})
 	if err != nil {
 		t.Fatal(err)
 	}

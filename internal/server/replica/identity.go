@@ -34,7 +34,7 @@ const (
 // who it is to nodes that have not read its JOIN yet.
 type StoreIdentity struct {
 	*env
-	parts *Partitions
+	partitions *Partitions
 
 	// These do not change after openIdentity.
 	member    ed25519.PrivateKey
@@ -50,13 +50,13 @@ type StoreIdentity struct {
 }
 
 // openIdentity reads the keys of the store, or durably gives it new ones.
-func openIdentity(e *env, cfg Config, db *Database, parts *Partitions) (*StoreIdentity, error) {
+func openIdentity(e *env, cfg Config, db *Database, partitions *Partitions) (*StoreIdentity, error) {
 	id := &StoreIdentity{
-		env:      e,
-		parts:    parts,
-		member:   ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
-		previous: make([]atomic.Pointer[dsv.StoreID], len(parts.data)),
-		replaced: make([]atomic.Bool, len(parts.data)),
+		env:        e,
+		partitions: partitions,
+		member:     ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
+		previous:   make([]atomic.Pointer[dsv.StoreID], len(partitions.data)),
+		replaced:   make([]atomic.Bool, len(partitions.data)),
 	}
 	err := db.update(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
 		return id.open(tx, cfg.LocationID, cfg.Clean)
@@ -130,7 +130,7 @@ func (id *StoreIdentity) compareMemberKey(tx store.Txn) error {
 // by the newest of the others.
 func (id *StoreIdentity) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	isCurrent := map[dsv.StoreID]bool{}
-	for _, p := range id.parts.data {
+	for _, p := range id.partitions.data {
 		stores, err := meta.Stores(tx, p.id)
 		if err != nil {
 			return nil, err
@@ -174,12 +174,12 @@ func (id *StoreIdentity) OwnStores(p dsv.Partition) []dsv.StoreID {
 
 // joined reports whether this store is the current one of this node in a partition.
 func (id *StoreIdentity) joined(p dsv.Partition) bool {
-	return id.parts.IsCurrentStore(p, id.node, id.keys.ID)
+	return id.partitions.IsActiveStore(p, id.node, id.keys.ID)
 }
 
 // recognized reports whether other nodes know this directory in a partition, by its present id or a former one.
 func (id *StoreIdentity) recognized(p dsv.Partition) bool {
-	return id.joined(p) || id.isFormer(id.parts.StoreOf(p, id.node).ID)
+	return id.joined(p) || id.isFormer(id.partitions.StoreOf(p, id.node).ID)
 }
 
 // isFormer reports whether other is an earlier id of this directory.
@@ -204,7 +204,7 @@ func (id *StoreIdentity) loadStores(tx store.Txn, p dsv.Partition) error {
 	} else if previous.Load() != nil {
 		time.AfterFunc(previousIDGrace, func() { previous.Store(nil) })
 	}
-	id.parts.get(p).stores.Store(&stores)
+	id.partitions.get(p).stores.Store(&stores)
 	return nil
 }
 
@@ -220,7 +220,7 @@ func (id *StoreIdentity) checkMemberKey(c meta.Config) *health.Finding {
 
 // Hello signs binding with the present and the former keys of this store, and adds the revision of the settings.
 func (id *StoreIdentity) Hello(binding []byte) *wire.Hello {
-	hello := &wire.Hello{Settings: id.parts.Tokens().Revision()}
+	hello := &wire.Hello{Settings: id.partitions.Tokens().Revision()}
 	for _, s := range append([]proof.Store{id.keys}, id.former...) {
 		hello.Stores = append(hello.Stores, &wire.StoreProof{
 			StoreId:   s.ID[:],
@@ -256,11 +256,11 @@ func (id *StoreIdentity) isCurrentOf(node dsv.NodeID, claimed []byte) bool {
 	if copy(storeID[:], claimed) < len(storeID) {
 		return false
 	}
-	return slices.ContainsFunc(id.parts.data, func(p *partitionState) bool {
+	return slices.ContainsFunc(id.partitions.data, func(p *partitionState) bool {
 		conf := p.conf.Load()
-		if !id.parts.IsCurrentStore(p.id, node, storeID) {
+		if !id.partitions.IsActiveStore(p.id, node, storeID) {
 			return false
 		}
-		return conf == nil || bytes.Equal(conf.KeyOf(node), id.parts.Config().KeyOf(node))
+		return conf == nil || bytes.Equal(conf.KeyOf(node), id.partitions.Config().KeyOf(node))
 	})
 }

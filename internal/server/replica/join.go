@@ -23,7 +23,7 @@ const joinInterval = 200 * time.Millisecond
 // end, and appends a JOIN with the next number. If another JOIN comes first, its own is void, and it tries again.
 type joiner struct {
 	*env
-	parts       *Partitions
+	partitions  *Partitions
 	identity    *StoreIdentity
 	appender    *Appender
 	shards      *Shards
@@ -42,14 +42,14 @@ func (j *joiner) run(ctx context.Context) {
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinInterval {
 		j.fetchEndOffsets(ctx, ends)
 		done := true
-		for _, p := range j.parts.all {
-			joined := p == j.parts.control || j.identity.joined(p.id)
+		for _, p := range j.partitions.all {
+			joined := p == j.partitions.control || j.identity.joined(p.id)
 			if joined && p.caughtUp.Load() || p.stopped() {
 				continue
 			}
 			done = false
 			end, known := ends[p.id]
-			if known && p.currentHead().Offset >= end-1 && j.parts.isMember(p) {
+			if known && p.currentHead().Offset >= end-1 && j.partitions.isMember(p) {
 				j.markCaughtUp(p, joined)
 			}
 		}
@@ -64,7 +64,7 @@ func (j *joiner) run(ctx context.Context) {
 // that this node has applied, because appending to such a log could hide the loss.
 func (j *joiner) fetchEndOffsets(ctx context.Context, ends map[dsv.Partition]int64) {
 	var lacking []meta.Head
-	for _, p := range j.parts.all {
+	for _, p := range j.partitions.all {
 		if _, known := ends[p.id]; !known && !p.stopped() {
 			lacking = append(lacking, meta.Head{Partition: p.id, Offset: p.currentHead().Offset})
 		}
@@ -82,7 +82,7 @@ func (j *joiner) fetchEndOffsets(ctx context.Context, ends map[dsv.Partition]int
 
 // markCaughtUp marks a partition as applied to its end, and joins it unless it is joined already.
 func (j *joiner) markCaughtUp(p *partitionState, joined bool) {
-	if mismatch := j.identity.checkMemberKey(j.parts.Config()); mismatch != nil {
+	if mismatch := j.identity.checkMemberKey(j.partitions.Config()); mismatch != nil {
 		// The node keeps running: dsvctl log rebuild may need its state, and a newer log may have its key.
 		if !j.wrongKey.Swap(true) {
 			j.logger.Error("this node takes no part", "err", mismatch)
@@ -158,7 +158,7 @@ func (j *joiner) mayReplace(before meta.Store) bool {
 }
 
 func (j *joiner) enoughPeersFilled() bool {
-	return j.filledPeers == nil || j.parts.Config().MinHolders(j.filledPeers()) >= j.quorum.K
+	return j.filledPeers == nil || j.partitions.Config().MinHolders(j.filledPeers()) >= j.quorum.K
 }
 
 // EmptyDisk returns the finding about nodes that began with an empty directory in place of one with shards.
@@ -182,7 +182,7 @@ func (j *joiner) detectWrongKey() *health.Finding {
 	if !j.wrongKey.Load() {
 		return nil
 	}
-	return j.identity.checkMemberKey(j.parts.Config())
+	return j.identity.checkMemberKey(j.partitions.Config())
 }
 
 // detectReplaced reports that another data directory had joined as this node. An attacker may have had this node's

@@ -39,7 +39,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		}
 		for _, m := range c.Nodes {
 			m.Applied(0, n.Rep.Partitions.Applied(0))
-			if m.Rep.Partitions.IsCurrentStore(0, n.ID, old) || !m.Rep.Partitions.IsCurrentStore(0, n.ID, n.Rep.Identity.ID()) {
+			if m.Rep.Partitions.IsActiveStore(0, n.ID, old) || !m.Rep.Partitions.IsActiveStore(0, n.ID, n.Rep.Identity.ID()) {
 				t.Errorf("%s does not know the new store of %s", m.ID, n.ID)
 			}
 		}
@@ -60,7 +60,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		n.Stop()
 		n.Start()
 		n.Ready()
-		if id := n.Rep.Identity.ID(); !n.Rep.Partitions.IsCurrentStore(0, n.ID, id) {
+		if id := n.Rep.Identity.ID(); !n.Rep.Partitions.IsActiveStore(0, n.ID, id) {
 			t.Error("a clean restart took a new id")
 		}
 	})

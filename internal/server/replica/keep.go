@@ -44,7 +44,7 @@ type keptShards struct {
 
 // loadKept counts the kept shards, and finds the trims that this store has not seen.
 func (s *Shards) loadKept(tx store.Txn) error {
-	for _, p := range s.parts.data {
+	for _, p := range s.partitions.data {
 		err := state.EachKept(tx, p.id, func(k state.KeptShard) error {
 			s.kept.bytes.Add(k.Bytes)
 			s.counts.shards.Add(-1)
@@ -161,7 +161,7 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 		}
 		return false
 	}
-	for _, p := range s.parts.data {
+	for _, p := range s.partitions.data {
 		if err := s.evictIn(ctx, p.id, shouldEvict); err != nil {
 			return err
 		}
@@ -174,7 +174,7 @@ func (s *Shards) evictKept(ctx context.Context, now time.Time) error {
 func (s *Shards) evictionCutoff(tx store.Txn) (time.Time, error) {
 	type entry struct{ since, bytes int64 }
 	var all []entry
-	for _, p := range s.parts.data {
+	for _, p := range s.partitions.data {
 		err := state.EachKept(tx, p.id, func(k state.KeptShard) error {
 			all = append(all, entry{k.Since.UnixMicro(), k.Bytes})
 			return nil

@@ -62,5 +62,5 @@ func (q PrepareRequest) sharesLimitsCheck(other *checkedPrepare) bool {
 }
 
 func (s *Shards) limitsStaged(ns dsv.Namespace) bool {
-	return s.staged[s.parts.PartitionOf(ns)].hasPath(dsv.Path{NS: ns})
+	return s.staged[s.partitions.PartitionOf(ns)].hasPath(dsv.Path{NS: ns})
 }

@@ -43,10 +43,10 @@ func peerClockLead(reports []*wire.Info) time.Duration {
 // LogClock compares the log's time with the clocks of the nodes, and refuses requests whose result would be wrong
 // because the log's time is ahead.
 type LogClock struct {
-	db       *Database
-	parts    *Partitions
-	appender *Appender
-	sync     *SyncMonitor
+	db         *Database
+	partitions *Partitions
+	appender   *Appender
+	sync       *SyncMonitor
 }
 
 // agreedNow returns the time that most nodes have, in microseconds. So a node with a wrong clock of its own does not
@@ -65,7 +65,7 @@ func (c *LogClock) ClockAhead(t int64) time.Duration {
 // refreshAppendTime runs a barrier in a quiet partition, since only a new record shows that a broker's clock has
 // jumped. If the barrier does not pass soon, the caller uses the time of the last record.
 func (c *LogClock) refreshAppendTime(ctx context.Context, p dsv.Partition) {
-	if c.parts.Idle(p) < appendTimeAge {
+	if c.partitions.Idle(p) < appendTimeAge {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
@@ -79,14 +79,14 @@ func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.KeyAffectedByClockLead(tx, c.agreedNow(), t) })
 	}
 	// The clock may have jumped unnoticed. That matters only if a jump would affect this write.
-	if c.parts.Idle(p.Tx.Partition) >= appendTimeAge {
+	if c.partitions.Idle(p.Tx.Partition) >= appendTimeAge {
 		key, err := affectedKeyAt(math.MaxInt64)
 		if err != nil || key.IsZero() {
 			return err
 		}
 		c.refreshAppendTime(ctx, p.Tx.Partition)
 	}
-	t := c.parts.Head(p.Tx.Partition).T
+	t := c.partitions.Head(p.Tx.Partition).T
 	if !meta.IsAhead(t, c.agreedNow()) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
 
 // CheckReadTime refuses a read at an instant, if a change of the secret may be dated to the wrong side of it.
 func (c *LogClock) CheckReadTime(tx store.Txn, path dsv.Path, at time.Time) error {
-	misdated, err := meta.Misdated(tx, c.parts.PartitionOf(path.NS), path, at.UnixMicro(), c.agreedNow())
+	misdated, err := meta.Misdated(tx, c.partitions.PartitionOf(path.NS), path, at.UnixMicro(), c.agreedNow())
 	if err != nil || !misdated {
 		return err
 	}
@@ -122,7 +122,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 		return nil
 	}
 	c.refreshAppendTime(ctx, commitlog.Control)
-	if !meta.IsAhead(c.parts.Head(commitlog.Control).AppendTime, c.agreedNow()) {
+	if !meta.IsAhead(c.partitions.Head(commitlog.Control).AppendTime, c.agreedNow()) {
 		return nil
 	}
 	return request.ClockAheadError("this token would expire too late")
@@ -131,7 +131,7 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 // explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's
 // clock, and otherwise nil.
 func (c *LogClock) explainVoidSetting(s *metapb.Setting) error {
-	now, at := c.agreedNow(), c.parts.Head(commitlog.Control).AppendTime
+	now, at := c.agreedNow(), c.partitions.Head(commitlog.Control).AppendTime
 	if !meta.IsAhead(at, now) {
 		return nil
 	}

@@ -29,7 +29,7 @@ func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 	settled := map[dsv.NodeID]dsv.StoreID{}
 	for _, member := range ps.Config().Members {
 		id := ps.StoreOf(running[0].id, member).ID
-		differs := func(p *partitionState) bool { return !ps.IsCurrentStore(p.id, member, id) }
+		differs := func(p *partitionState) bool { return !ps.IsActiveStore(p.id, member, id) }
 		if !slices.ContainsFunc(running, differs) {
 			settled[member] = id
 		}

@@ -78,7 +78,7 @@ func (s *Shards) putMissing(tx store.Txn, m state.MissingShard, out *shardChange
 // inspectShard checks this node's shard of a version. It returns the zero MissingShard if the shard is good, or should
 // not be here. Otherwise noted reports whether the loss is stored already.
 func (s *Shards) inspectShard(tx store.Txn, ref state.ShardRef) (m state.MissingShard, noted bool, err error) {
-	v, ok, err := meta.LookupVersion(tx, s.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
+	v, ok, err := meta.LookupVersion(tx, s.partitions.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
 	if err != nil || !ok || v.Destroyed {
 		return m, false, err
 	}
@@ -92,7 +92,7 @@ func (s *Shards) inspectShard(tx store.Txn, ref state.ShardRef) (m state.Missing
 	if err != nil {
 		return m, false, err
 	}
-	rank, err := s.parts.Rank(ref.Path.NS)
+	rank, err := s.partitions.Rank(ref.Path.NS)
 	if err != nil { // This node has lost its rank meanwhile.
 		return m, false, nil
 	}
@@ -173,11 +173,11 @@ type Repaired struct {
 func (s *Shards) StoreRepaired(ctx context.Context, shards []Repaired) error {
 	rows := make([][]byte, len(shards))
 	for i, r := range shards {
-		rank, err := s.parts.Rank(r.Path.NS)
+		rank, err := s.partitions.Rank(r.Path.NS)
 		if err != nil {
 			return err
 		}
-		rows[i] = s.seal.Seal(r.Path, r.Set, rank, r.Shard)
+		rows[i] = s.cipher.Seal(r.Path, r.Set, rank, r.Shard)
 	}
 	return s.update(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *shardChanges) error {
 		tx = meta.InOrder(tx, state.ShardRows) // Each shard is read once, before it is written.

@@ -27,17 +27,17 @@ type Event struct {
 
 // Notifier tells gateways and watchers what was applied.
 type Notifier struct {
-	parts      *Partitions
+	partitions *Partitions
 	lastChange [][changeSlots]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
 
 	mu          sync.Mutex
 	subscribers map[dsv.TxID]chan Event
 }
 
-func newNotifier(parts *Partitions) *Notifier {
+func newNotifier(partitions *Partitions) *Notifier {
 	return &Notifier{
-		parts:       parts,
-		lastChange:  make([][changeSlots]atomic.Int64, len(parts.data)),
+		partitions:  partitions,
+		lastChange:  make([][changeSlots]atomic.Int64, len(partitions.data)),
 		subscribers: map[dsv.TxID]chan Event{},
 	}
 }
@@ -83,7 +83,7 @@ func (n *Notifier) noteCommits(events []Event) {
 
 // LastChange returns an offset after which this node has applied no change of a namespace. It reads no row.
 func (n *Notifier) LastChange(ns dsv.Namespace) int64 {
-	return max(n.changeSlot(ns).Load(), n.parts.get(n.parts.PartitionOf(ns)).startOffset)
+	return max(n.changeSlot(ns).Load(), n.partitions.get(n.partitions.PartitionOf(ns)).startOffset)
 }
 
 // changeSeed is random, so that nobody can choose a namespace whose watch reveals the writes to somebody else's.
@@ -92,5 +92,5 @@ var changeSeed = maphash.MakeSeed()
 // changeSlot returns the slot with the offset of a namespace's last change. Several namespaces of a partition may share
 // it.
 func (n *Notifier) changeSlot(ns dsv.Namespace) *atomic.Int64 {
-	return &n.lastChange[n.parts.PartitionOf(ns)][maphash.String(changeSeed, ns.String())%changeSlots]
+	return &n.lastChange[n.partitions.PartitionOf(ns)][maphash.String(changeSeed, ns.String())%changeSlots]
 }

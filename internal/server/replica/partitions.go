@@ -248,9 +248,9 @@ func (ps *Partitions) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
 	return (*ps.get(p).stores.Load())[n]
 }
 
-// IsCurrentStore reports whether id is the active store of a node in a partition. Only the acknowledgements and
+// IsActiveStore reports whether id is the active store of a node in a partition. Only the acknowledgements and
 // answers of that store count.
-func (ps *Partitions) IsCurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
+func (ps *Partitions) IsActiveStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
 	s, joined := (*ps.get(p).stores.Load())[n]
 	return joined && !s.Retired && s.ID == id
 }

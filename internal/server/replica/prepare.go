@@ -72,8 +72,8 @@ type PrepareRequest struct {
 	Account string
 }
 
-// ReadPrepare decodes a PREPARE, and refuses one that the log would never accept.
-func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
+// DecodePrepare decodes a PREPARE, and refuses one that the log would never accept.
+func (s *Shards) DecodePrepare(b []byte) (*meta.Prepare, error) {
 	refuse := func(why string) error {
 		return dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 			"the cluster does not accept this request: "+why+"; nothing took effect")
@@ -82,7 +82,7 @@ func (s *Shards) ReadPrepare(b []byte) (*meta.Prepare, error) {
 	if len(b) > meta.MaxRecord || !fewElements {
 		return nil, refuse(meta.VoidOps)
 	}
-	p := meta.ReadPrepare(b)
+	p := meta.DecodePrepare(b)
 	if void := p.Void(meta.Config{Q: s.quorum, Partitions: len(s.staged), Level: meta.Level}); void != "" {
 		return nil, refuse(void)
 	}
@@ -100,7 +100,7 @@ func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, er
 	if durable {
 		// This waits only while a holder change is unconfirmed. It comes after the write: reads must see the staged
 		// transaction before this store applies another holder change.
-		err = s.holders.await(ctx, q.Tx.Partition)
+		err = s.holderChanges.await(ctx, q.Tx.Partition)
 	}
 	if durable && hook.FailPoint(hook.BeforeSignature) {
 		err = hook.ErrDropped
@@ -135,20 +135,20 @@ type checkedPrepare struct {
 // checkAndStore stages a request, and reports whether its rows are on the disk. It returns false without an error if
 // the transaction has committed already, and so needs no acknowledgement.
 func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
-	st, err := s.checkPrepare(ctx, q, nil)
+	checked, err := s.checkPrepare(ctx, q, nil)
 	if err != nil {
 		return false, err
 	}
-	if err := s.storePrepares(ctx, st); err != nil {
+	if err := s.storePrepares(ctx, checked); err != nil {
 		return false, err
 	}
-	switch st.skipped {
+	switch checked.skipped {
 	case errAlreadyCommitted:
 		return false, nil
 	case errAlreadyStaged: // Its rows may not be on the disk yet.
 		err = s.db.sync(ctx)
 	default:
-		err = st.skipped
+		err = checked.skipped
 	}
 	return err == nil, err
 }
@@ -167,7 +167,7 @@ func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*c
 	if err := s.health.Refusal(health.DiskHangs); err != nil {
 		return nil, err
 	}
-	rank, err := s.parts.Rank(q.NS)
+	rank, err := s.partitions.Rank(q.NS)
 	if err != nil {
 		return nil, err
 	}
@@ -177,7 +177,7 @@ func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*c
 	}
 
 	s.catchUp(ctx, q)
-	conf := s.parts.ConfigOf(p)
+	conf := s.partitions.ConfigOf(p)
 	if q.Msg.GetEpoch() != conf.Epoch {
 		return nil, ErrEpoch
 	}
@@ -195,21 +195,21 @@ func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*c
 			return nil, err
 		}
 	}
-	st, rows, err := s.stageRows(q, rank, conf.Level)
+	staged, rows, err := s.stageRows(q, rank, conf.Level)
 	if err != nil {
 		return nil, err
 	}
-	return &checkedPrepare{PrepareRequest: q, rank: rank, staged: st, rows: rows}, nil
+	return &checkedPrepare{PrepareRequest: q, rank: rank, staged: staged, rows: rows}, nil
 }
 
 // catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
 // request can arrive before them.
 func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
-	p := s.parts.get(q.Tx.Partition)
+	p := s.partitions.get(q.Tx.Partition)
 	deadline := time.Now().Add(catchUpTimeout)
-	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.parts.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
+	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.partitions.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
 		wait, cancel := context.WithDeadline(ctx, deadline)
-		err := s.parts.await(wait, p, p.currentHead().Offset+1)
+		err := s.partitions.await(wait, p, p.currentHead().Offset+1)
 		cancel()
 		if err != nil {
 			return
@@ -219,7 +219,7 @@ func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
 
 // tooEarly reports whether a transaction began too far ahead of the log's clock here.
 func (s *Shards) tooEarly(t dsv.TxID) bool {
-	return t.T0 > s.parts.EstimateE(t.Partition)+meta.MaxSkew
+	return t.T0 > s.partitions.EstimateE(t.Partition)+meta.MaxSkew
 }
 
 // lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its gateway may read a
@@ -244,7 +244,7 @@ func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Sta
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
-	st := &state.Staged{
+	staged := &state.Staged{
 		Gateway:     cmp.Or(q.Account, string(q.From)),
 		Prepare:     q.Digest[:],
 		Namespace:   q.NS.String(),
@@ -258,7 +258,7 @@ func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Sta
 		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
 			return nil, nil, dsv.Invalid("known_version", "is missing")
 		}
-		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
+		staged.Ops = append(staged.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
 		if !meta.HasShards(o.GetKind()) {
 			continue
 		}
@@ -273,11 +273,11 @@ func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Sta
 		if parsed.Hash == shard.BLAKE3 && level < meta.BLAKE3Level { // After a rollback, nobody could read it.
 			return nil, nil, dsv.Invalid("shard", "has a BLAKE3 digest, which needs records of level 6")
 		}
-		row := s.seal.Seal(q.Path(i), set, rank, q.Shards[i])
-		st.Bytes += uint32(len(row))
+		row := s.cipher.Seal(q.Path(i), set, rank, q.Shards[i])
+		staged.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}
-	return st, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(st)}), nil
+	return staged, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(staged)}), nil
 }
 
 // Abort removes the shards of a transaction for which its gateway, from, has handed no COMMIT to the log and never

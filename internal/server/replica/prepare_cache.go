@@ -21,10 +21,10 @@ func newPrepareCache() prepareCache {
 
 func (ps prepareCache) remember(p *meta.Prepare) { ps.byBytes.Add(string(p.Bytes), p) }
 
-// read is meta.ReadPrepare with the cache in front. The result may be shared, and must not be changed.
+// read is meta.DecodePrepare with the cache in front. The result may be shared, and must not be changed.
 func (ps prepareCache) read(b []byte) *meta.Prepare {
 	if p, ok := ps.byBytes.Peek(string(b)); ok {
 		return p
 	}
-	return meta.ReadPrepare(b)
+	return meta.DecodePrepare(b)
 }

@@ -22,10 +22,10 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
 			continue
 		}
-		if st, err := s.checkPrepare(sleep.Canceled, q, checked); err == nil {
+		if prepared, err := s.checkPrepare(sleep.Canceled, q, checked); err == nil {
 			s.prepares.remember(q.Prepare)
-			batch[i] = st
-			checked = append(checked, st)
+			batch[i] = prepared
+			checked = append(checked, prepared)
 		}
 	}
 	if len(checked) > 1 && hook.FailPoint(hook.GroupBeforeStore) {
@@ -34,8 +34,8 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 	if err := s.storePrepares(ctx, checked...); err != nil {
 		return nil, err
 	}
-	durable := slices.DeleteFunc(checked, func(st *checkedPrepare) bool {
-		return st.skipped != nil || s.holders.await(sleep.Canceled, st.Tx.Partition) != nil // As in Prepare, after the write.
+	durable := slices.DeleteFunc(checked, func(prepared *checkedPrepare) bool {
+		return prepared.skipped != nil || s.holderChanges.await(sleep.Canceled, prepared.Tx.Partition) != nil // As in Prepare, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
 		return nil, hook.ErrDropped
@@ -44,7 +44,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 	if len(durable) == 0 {
 		return acks, nil
 	}
-	for i, ack := range s.signer.signTree(lists.Map(durable, func(st *checkedPrepare) [32]byte { return st.Digest })) {
+	for i, ack := range s.signer.signTree(lists.Map(durable, func(prepared *checkedPrepare) [32]byte { return prepared.Digest })) {
 		acks[slices.Index(batch, durable[i])] = ack
 	}
 	return acks, nil

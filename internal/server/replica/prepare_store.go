@@ -26,7 +26,7 @@ var (
 // all others. It also stores the late shards of transactions that have committed already. The transactions must be
 // distinct. After an error, no request may be acknowledged.
 func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) error {
-	defer s.latch.lock(lists.Map(batch, func(st *checkedPrepare) dsv.TxID { return st.Tx })...)()
+	defer s.latch.lock(lists.Map(batch, func(q *checkedPrepare) dsv.TxID { return q.Tx })...)()
 	late, err := s.skipKnown(batch)
 	if err != nil {
 		return err
@@ -37,12 +37,12 @@ func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) er
 		}
 	}
 	var reserved []*checkedPrepare
-	for _, st := range batch {
-		if st.skipped == nil {
-			st.skipped = s.reserve(st)
+	for _, q := range batch {
+		if q.skipped == nil {
+			q.skipped = s.reserve(q)
 		}
-		if st.skipped == nil {
-			reserved = append(reserved, st)
+		if q.skipped == nil {
+			reserved = append(reserved, q)
 		}
 	}
 	if len(reserved) == 0 {
@@ -55,21 +55,21 @@ func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) er
 // those that have committed. The caller holds their latches.
 func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 	err := s.db.View(func(tx store.Txn) error {
-		for _, st := range batch {
-			status, earlier, err := s.readProgress(tx, st.Tx)
+		for _, q := range batch {
+			status, earlier, err := s.lookupOutcomeAndStaged(tx, q.Tx)
 			switch {
 			case err != nil:
 				return err
 			case status.State == meta.TxCommitted:
-				shards, err := s.lateShards(tx, st, status) // What is left out gets repaired.
+				shards, err := s.lateShards(tx, q, status) // What is left out gets repaired.
 				late = append(late, shards...)
-				st.skipped = cmp.Or(err, errAlreadyCommitted)
+				q.skipped = cmp.Or(err, errAlreadyCommitted)
 			case status.State != meta.TxNone, earlier != nil && earlier.Aborted:
-				st.skipped = ErrTooLate
-			case earlier != nil && [32]byte(earlier.Prepare) != st.Digest:
-				st.skipped = ErrPrepareMismatch
+				q.skipped = ErrTooLate
+			case earlier != nil && [32]byte(earlier.Prepare) != q.Digest:
+				q.skipped = ErrPrepareMismatch
 			case earlier != nil:
-				st.skipped = errAlreadyStaged
+				q.skipped = errAlreadyStaged
 			}
 		}
 		return nil
@@ -77,8 +77,8 @@ func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 	return late, err
 }
 
-// readProgress returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
-func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+// lookupOutcomeAndStaged returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
+func (s *Shards) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
 	status, err := meta.LookupTx(tx, t)
 	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
 		return status, nil, err
@@ -89,23 +89,23 @@ func (s *Shards) readProgress(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.S
 
 // reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
 // writePrepares.
-func (s *Shards) reserve(st *checkedPrepare) error {
-	if s.tooEarly(st.Tx) {
+func (s *Shards) reserve(q *checkedPrepare) error {
+	if s.tooEarly(q.Tx) {
 		return ErrTooEarly
 	}
-	paths, err := state.ChangedBy(st.staged)
+	paths, err := state.ChangedBy(q.staged)
 	if err != nil {
 		return err
 	}
-	index := s.staged[st.Tx.Partition]
+	index := s.staged[q.Tx.Partition]
 	if slices.ContainsFunc(paths, index.blocked) {
 		return ErrOverdue
 	}
-	size := int64(st.staged.Bytes)
-	if !s.counts.stagedBytes.Take(st.staged.Gateway, size, s.maxStaged-size) {
+	size := int64(q.staged.Bytes)
+	if !s.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxStaged-size) {
 		return ErrStagedFull
 	}
-	index.beginWrite(st.Tx, st.staged, paths, time.Now())
+	index.beginWrite(q.Tx, q.staged, paths, time.Now())
 	return nil
 }
 
@@ -115,8 +115,8 @@ func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
 		}
-		for _, st := range batch {
-			for _, row := range st.rows {
+		for _, q := range batch {
+			for _, row := range q.rows {
 				if err := tx.Put(row.Key, row.Value); err != nil {
 					return err
 				}
@@ -124,34 +124,34 @@ func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 		}
 		return nil
 	})
-	for _, st := range batch {
-		s.staged[st.Tx.Partition].endWrite(st.Tx, err == nil)
+	for _, q := range batch {
+		s.staged[q.Tx.Partition].endWrite(q.Tx, err == nil)
 		if err != nil {
-			s.counts.stagedBytes.Release(st.staged.Gateway, int64(st.staged.Bytes))
+			s.counts.stagedBytes.Release(q.staged.Gateway, int64(q.staged.Bytes))
 			continue
 		}
 		s.counts.staged.Add(1)
-		s.counts.shards.Add(int64(len(st.rows) - 1))
+		s.counts.shards.Add(int64(len(q.rows) - 1))
 	}
 	return err
 }
 
 // lateShards returns the shards to store of a request that came after its COMMIT.
-func (s *Shards) lateShards(tx store.Txn, st *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
-	for i, b := range st.Shards {
+func (s *Shards) lateShards(tx store.Txn, q *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
+	for i, b := range q.Shards {
 		// The caller was authorized to write only where an operation has shards, and the request may have
 		// another PREPARE than the one that committed.
-		if !meta.HasShards(st.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
+		if !meta.HasShards(q.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
 			continue
 		}
-		v, ok, err := meta.LookupVersion(tx, st.Tx.Partition, st.Path(i), status.Results[i].Version)
+		v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, q.Path(i), status.Results[i].Version)
 		if err != nil {
 			return nil, err
 		}
 		if !ok || v.Destroyed {
 			continue
 		}
-		if err := shard.Check(s.quorum, b, v.ShareSet, st.rank, v.Digests[st.rank]); err != nil {
+		if err := shard.Check(s.quorum, b, v.ShareSet, q.rank, v.Digests[q.rank]); err != nil {
 			return nil, err
 		}
 		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})

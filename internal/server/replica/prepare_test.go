@@ -74,7 +74,7 @@ func TestPrepareIsRefused(t *testing.T) {
 
 		h := c.Begin("app", create("K", "v"))
 		h.Tx.Partition = 7
-		_, err := n.Rep.Shards.ReadPrepare(h.Prepare().Bytes)
+		_, err := n.Rep.Shards.DecodePrepare(h.Prepare().Bytes)
 		want("another partition than its namespace's", err, invalid)
 		h = c.Begin("app", create("K", "v"))
 		q := h.PrepareRequest(holder)
@@ -86,7 +86,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		q.From, q.Msg.Gateway = "n2", "n2"
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
-		q.Prepare = meta.ReadPrepare(b)
+		q.Prepare = meta.DecodePrepare(b)
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
 		want("under the id of another coordinator", err, replica.ErrNotGateway)
 		for name, s := range map[string][]byte{

@@ -12,7 +12,7 @@ import (
 // ProgressGossip supplies gossip with how far this node has applied the log, and keeps what gossip reports about the
 // voters. Any member can forge gossip, so it serves only to start pulls.
 type ProgressGossip struct {
-	parts *Partitions
+	partitions *Partitions
 
 	mu       sync.Mutex
 	received map[dsv.Partition]peerProgress
@@ -27,22 +27,22 @@ type peerProgress struct {
 
 // Progress returns what this node gossips about each partition and the control topic.
 func (g *ProgressGossip) Progress() []*wire.Progress {
-	return lists.Map(g.parts.all, func(p *partitionState) *wire.Progress {
-		return &wire.Progress{Partition: uint32(p.id), Offset: p.currentHead().Offset, ReadsKafka: g.parts.readsKafka(p)}
+	return lists.Map(g.partitions.all, func(p *partitionState) *wire.Progress {
+		return &wire.Progress{Partition: uint32(p.id), Offset: p.currentHead().Offset, ReadsKafka: g.partitions.readsKafka(p)}
 	})
 }
 
 // ObserveProgress takes what a member has gossiped about some partitions. It does not block.
 func (g *ProgressGossip) ObserveProgress(from dsv.NodeID, progress []*wire.Progress) {
 	for _, at := range progress {
-		if p := g.parts.find(at.GetPartition()); p != nil {
+		if p := g.partitions.find(at.GetPartition()); p != nil {
 			g.observe(p.id, from, at)
 		}
 	}
 }
 
 func (g *ProgressGossip) observe(p dsv.Partition, from dsv.NodeID, at *wire.Progress) {
-	voters := g.parts.votersOf(p)
+	voters := g.partitions.votersOf(p)
 	if !slices.Contains(voters, from) {
 		return
 	}
@@ -56,7 +56,7 @@ func (g *ProgressGossip) observe(p dsv.Partition, from dsv.NodeID, at *wire.Prog
 	reported := lists.FilterMap(voters, func(node dsv.NodeID) (*wire.Progress, bool) { return by[node], by[node] != nil })
 	g.received[p] = peerProgress{
 		by:      by,
-		ahead:   nthLargest(lists.Map(reported, (*wire.Progress).GetOffset), g.parts.env.quorum.K),
+		ahead:   nthLargest(lists.Map(reported, (*wire.Progress).GetOffset), g.partitions.env.quorum.K),
 		readers: lists.Count(reported, (*wire.Progress).GetReadsKafka),
 	}
 }

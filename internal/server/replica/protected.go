@@ -23,7 +23,7 @@ func (ps *Partitions) Protected() dsv.Protected {
 // one. conf is the CONFIG of the PREPARE's epoch. This cannot be checked together with the caller's rights, because the
 // holder may reach that epoch only afterwards.
 func (s *Shards) checkProtection(q PrepareRequest, conf *meta.Config) error {
-	check, protected := checkOrdinaryOp, s.parts.Protected()
+	check, protected := checkOrdinaryOp, s.partitions.Protected()
 	if q.EndToEnd {
 		check, protected = checkEndToEndOp, conf.Protected
 	}
@@ -59,7 +59,7 @@ func checkEndToEndOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) er
 
 // movedTo returns the namespace of the copy that the PURGE of a move names.
 func movedTo(o *metapb.Op) dsv.Namespace {
-	ns, _ := dsv.ParseNamespace(o.GetOptions().GetMovedTo().GetNamespace()) // ReadPrepare has checked it.
+	ns, _ := dsv.ParseNamespace(o.GetOptions().GetMovedTo().GetNamespace()) // DecodePrepare has checked it.
 	return ns
 }
 
@@ -70,5 +70,5 @@ func (s *Shards) checkFetcher(q FetchRequest) error {
 	if q.EndToEnd || aboutMounts {
 		return nil
 	}
-	return auth.CheckOrdinary(s.parts.Protected(), q.Path.NS)
+	return auth.CheckOrdinary(s.partitions.Protected(), q.Path.NS)
 }

@@ -44,11 +44,11 @@ type Peers interface {
 // which k of them agree. See docs/design/protocol-gossip.md.
 type puller struct {
 	*env
-	tasks    *Tasks
-	parts    *Partitions
-	identity *StoreIdentity
-	health   *health.Monitor
-	progress *ProgressGossip
+	tasks      *Tasks
+	partitions *Partitions
+	identity   *StoreIdentity
+	health     *health.Monitor
+	progress   *ProgressGossip
 
 	active atomic.Bool // pulls is not empty; on a healthy node the feed checks nothing else
 
@@ -57,16 +57,16 @@ type puller struct {
 	polling map[dsv.NodeID]bool // the voters for which pollVoter runs
 }
 
-func newPuller(e *env, tasks *Tasks, parts *Partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
+func newPuller(e *env, tasks *Tasks, partitions *Partitions, identity *StoreIdentity, monitor *health.Monitor) *puller {
 	return &puller{
-		env:      e,
-		tasks:    tasks,
-		parts:    parts,
-		identity: identity,
-		health:   monitor,
-		progress: &ProgressGossip{parts: parts, received: map[dsv.Partition]peerProgress{}},
-		pulls:    map[dsv.Partition]*pull{},
-		polling:  map[dsv.NodeID]bool{},
+		env:        e,
+		tasks:      tasks,
+		partitions: partitions,
+		identity:   identity,
+		health:     monitor,
+		progress:   &ProgressGossip{partitions: partitions, received: map[dsv.Partition]peerProgress{}},
+		pulls:      map[dsv.Partition]*pull{},
+		polling:    map[dsv.NodeID]bool{},
 	}
 }
 
@@ -81,9 +81,9 @@ type pull struct {
 // run starts and ends the pulls until ctx ends.
 func (pl *puller) run(ctx context.Context, peers Peers) {
 	sleep.For(ctx, firstPullAfter)
-	nextRecord := make([]offsetDeadline, len(pl.parts.all))
+	nextRecord := make([]offsetDeadline, len(pl.partitions.all))
 	for sleep.UntilTick(ctx, pullInterval) {
-		for i, p := range pl.parts.all {
+		for i, p := range pl.partitions.all {
 			if pl.needsPull(p, &nextRecord[i]) {
 				pl.start(ctx, p, peers)
 			} else {
@@ -118,11 +118,11 @@ func (pl *puller) needsPull(p *partitionState, nextRecord *offsetDeadline) bool 
 // read only the start of the log, whose members and stores were replaced long ago.
 func (pl *puller) mayPull(p *partitionState) bool {
 	recognized := func(p *partitionState) bool { return pl.identity.recognized(p.id) }
-	if !pl.parts.hasLog(p) || pl.parts.LogClosed(p.id) {
+	if !pl.partitions.hasLog(p) || pl.partitions.LogClosed(p.id) {
 		return false
 	}
-	if p == pl.parts.control {
-		return slices.ContainsFunc(pl.parts.data, recognized)
+	if p == pl.partitions.control {
+		return slices.ContainsFunc(pl.partitions.data, recognized)
 	}
 	return recognized(p)
 }
@@ -160,7 +160,7 @@ func (pl *puller) current(p *partitionState) *pull {
 	if current == nil {
 		return nil
 	}
-	current.voters = pl.parts.votersOf(p.id)
+	current.voters = pl.partitions.votersOf(p.id)
 	checked := map[*voter]bool{}
 	current.advance(p.currentHead(), func(v *voter) bool {
 		if _, ok := checked[v]; !ok {
@@ -209,8 +209,8 @@ func (pl *puller) nextRequest(node dsv.NodeID, turn int) *wire.Pull {
 	}
 	q := new(wire.Pull)
 	wait := maxPullWait
-	first := turn % len(pl.parts.data)
-	for _, p := range slices.Concat([]*partitionState{pl.parts.control}, pl.parts.data[first:], pl.parts.data[:first]) {
+	first := turn % len(pl.partitions.data)
+	for _, p := range slices.Concat([]*partitionState{pl.partitions.control}, pl.partitions.data[first:], pl.partitions.data[:first]) {
 		current := pl.current(p)
 		if current == nil || !slices.Contains(current.voters, node) {
 			continue
@@ -238,7 +238,7 @@ func (pl *puller) handleResponse(by *voter, q *wire.Pull, answer *wire.Pulled) (
 	defer pl.mu.Unlock()
 	for i, wanted := range q.Ranges {
 		got := answer.Ranges[i]
-		current := pl.current(pl.parts.find(wanted.Partition))
+		current := pl.current(pl.partitions.find(wanted.Partition))
 		if current == nil || !pl.isEligible(current, by) {
 			continue
 		}
@@ -263,7 +263,7 @@ func (pl *puller) offer() []commitlog.Record {
 	pl.mu.Lock()
 	defer pl.mu.Unlock()
 	var records []commitlog.Record
-	for _, p := range pl.parts.all {
+	for _, p := range pl.partitions.all {
 		current := pl.current(p)
 		if current == nil || len(current.agreed) == 0 || !pl.mayPull(p) {
 			continue
@@ -280,6 +280,6 @@ func (pl *puller) offer() []commitlog.Record {
 
 // claim takes an offered record in place of Kafka's, and reports whether the applier may have it.
 func (pl *puller) claim(rec commitlog.Record) bool {
-	p := pl.parts.get(rec.Partition)
+	p := pl.partitions.get(rec.Partition)
 	return pl.log.Skip(rec, func() bool { return pl.lostInKafka(p) })
 }

@@ -90,20 +90,20 @@ func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.Get
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or
 // append to it.
 func (f *Freshness) Pulling(p dsv.Partition) bool {
-	return f.puller.active.Load() && f.env.log.Unresponsive(p) && f.puller.obstacle(f.parts.get(p)) == nil
+	return f.puller.active.Load() && f.env.log.Unresponsive(p) && f.puller.obstacle(f.partitions.get(p)) == nil
 }
 
 // throughPeers reports whether some partitions are Pulling, and Kafka serves all the others.
 func (f *Freshness) throughPeers() bool {
 	pulling := func(p *partitionState) bool { return f.Pulling(p.id) }
 	stuck := func(p *partitionState) bool { return f.env.log.Unresponsive(p.id) && !f.Pulling(p.id) }
-	return slices.ContainsFunc(f.parts.all, pulling) && !slices.ContainsFunc(f.parts.all, stuck)
+	return slices.ContainsFunc(f.partitions.all, pulling) && !slices.ContainsFunc(f.partitions.all, stuck)
 }
 
 // trackCutOff notes since when p gets records neither from Kafka nor from the peers, although k voters read it from
 // Kafka. It relies only on what they report over the peer connections, because gossip can be forged.
 func (pl *puller) trackCutOff(p *partitionState) {
-	starved := p.behind() && pl.parts.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
+	starved := p.behind() && pl.partitions.Idle(p.id) >= maxBehind && !pl.health.Has(health.StopsApplying)
 	alone := (starved || pl.log.Unresponsive(p.id)) && int(p.kafkaReaders.Load()) >= pl.quorum.K
 	if alone && !p.stopped() && pl.obstacle(p) != nil {
 		p.cutOffSince.CompareAndSwap(nil, new(time.Now()))
@@ -114,7 +114,7 @@ func (pl *puller) trackCutOff(p *partitionState) {
 
 // detectCutOff waits maxBehind, because the nodes find a new leader in Kafka at different moments.
 func (pl *puller) detectCutOff() *health.Finding {
-	for _, p := range pl.parts.all {
+	for _, p := range pl.partitions.all {
 		since := p.cutOffSince.Load()
 		if since == nil || time.Since(*since) < maxBehind {
 			continue

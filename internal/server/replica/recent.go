@@ -33,7 +33,7 @@ const (
 
 // RecentRecords keeps the newest applied records in memory, and serves them to members that pull.
 type RecentRecords struct {
-	parts *Partitions
+	partitions *Partitions
 
 	mu        sync.Mutex
 	windows   map[dsv.Partition]*window
@@ -54,7 +54,7 @@ func (w *window) first() int64 { return w.applied + 1 - int64(len(w.records)) }
 // load begins each window at the head of its partition.
 func (rr *RecentRecords) load() {
 	rr.windows = map[dsv.Partition]*window{}
-	for _, p := range rr.parts.all {
+	for _, p := range rr.partitions.all {
 		head := p.currentHead()
 		rr.windows[p.id] = &window{applied: head.Offset, digest: head.Digest}
 	}
@@ -110,7 +110,7 @@ func (rr *RecentRecords) evict() {
 	}
 	bySize := func(a, b *partitionState) int { return cmp.Compare(rr.windows[a.id].bytes, rr.windows[b.id].bytes) }
 	for rr.dataBytes > maxRecentBytes {
-		largest := slices.MaxFunc(rr.parts.data, bySize).id
+		largest := slices.MaxFunc(rr.partitions.data, bySize).id
 		w := rr.windows[largest]
 		for keep := w.bytes * 15 / 16; w.bytes > keep; { // One search then pays for many records.
 			rr.dropOldest(largest)
@@ -131,7 +131,7 @@ func (rr *RecentRecords) release(p dsv.Partition, offset int64) {
 // ServePull answers another member's pull, as soon as there is a record for it or its wait is over.
 func (rr *RecentRecords) ServePull(ctx context.Context, q *wire.Pull) (*wire.Pulled, error) {
 	for _, wanted := range q.GetRanges() {
-		if rr.parts.find(wanted.GetPartition()) == nil {
+		if rr.partitions.find(wanted.GetPartition()) == nil {
 			return nil, dsv.Invalid("partition", "does not exist")
 		}
 	}
@@ -156,11 +156,11 @@ func (rr *RecentRecords) read(q *wire.Pull) (*wire.Pulled, <-chan struct{}) {
 	answer := new(wire.Pulled)
 	var bytes, count int
 	for _, wanted := range q.GetRanges() {
-		p := rr.parts.find(wanted.GetPartition())
+		p := rr.partitions.find(wanted.GetPartition())
 		w := rr.windows[p.id]
-		got := &wire.PulledRange{Applied: w.applied, ReadsKafka: rr.parts.readsKafka(p), Evicted: wanted.GetFrom() < w.first()}
+		got := &wire.PulledRange{Applied: w.applied, ReadsKafka: rr.partitions.readsKafka(p), Evicted: wanted.GetFrom() < w.first()}
 		answer.Ranges = append(answer.Ranges, got)
-		if got.Evicted || wanted.GetFrom() > w.applied || !rr.parts.hasLog(p) {
+		if got.Evicted || wanted.GetFrom() > w.applied || !rr.partitions.hasLog(p) {
 			continue
 		}
 		for _, rec := range w.records[wanted.GetFrom()-w.first():] {

@@ -56,7 +56,7 @@ func (s *Shards) HelpRepair(ctx context.Context, from dsv.NodeID, q RepairReques
 			if ctx.Err() != nil || size > MaxRepairBytes {
 				return ctx.Err()
 			}
-			p := s.parts.PartitionOf(ref.Path.NS)
+			p := s.partitions.PartitionOf(ref.Path.NS)
 			if secrets[p] == nil {
 				secrets[p], err = s.authorizeHelp(p, from, q)
 				if err != nil {
@@ -84,7 +84,7 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q RepairRequest
 	if err := s.health.CanRead(p); err != nil {
 		return nil, err
 	}
-	conf, newest := s.parts.get(p).conf.Load(), s.parts.control.conf.Load()
+	conf, newest := s.partitions.get(p).conf.Load(), s.partitions.control.conf.Load()
 	if conf == nil {
 		return nil, errUnconfigured
 	}
@@ -98,10 +98,10 @@ func (s *Shards) authorizeHelp(p dsv.Partition, from dsv.NodeID, q RepairRequest
 	shared := map[int][]byte{}
 	for rank, id := range q.Stores {
 		helper := conf.Holders[p][rank]
-		if learner := conf.Learners(p)[rank]; s.parts.IsCurrentStore(p, learner, id) {
+		if learner := conf.Learners(p)[rank]; s.partitions.IsActiveStore(p, learner, id) {
 			helper = learner
 		}
-		if !s.parts.IsCurrentStore(p, helper, id) {
+		if !s.partitions.IsActiveStore(p, helper, id) {
 			return nil, ErrNotJoined
 		}
 		if helper == s.node {
@@ -138,14 +138,14 @@ func (s *Shards) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, shar
 // belongs to such a version, so the version is looked up only if no such shard is found. See
 // docs/decisions/0012-a-lost-shard-is-made-again.md.
 func (s *Shards) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardState, []byte, error) {
-	rank, err := s.parts.Rank(ref.Path.NS)
+	rank, err := s.partitions.Rank(ref.Path.NS)
 	if err == nil && !ref.Set.IsZero() && state.Absent(tx, state.StagedKey(ref.Set.Tx)) {
 		found, b, err := s.readShard(tx, ref.Path, ref.Set, rank)
 		if found == state.ShardGood {
 			return found, b, err
 		}
 	}
-	v, ok, err := meta.LookupVersion(tx, s.parts.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
+	v, ok, err := meta.LookupVersion(tx, s.partitions.PartitionOf(ref.Path.NS), ref.Path, ref.Version)
 	if err != nil || !ok || v.Destroyed {
 		return state.ShardNotAsked, nil, err
 	}
@@ -158,7 +158,7 @@ func (s *Shards) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardSta
 
 // secretWith returns a secret that only this store and the active store of another node know.
 func (id *StoreIdentity) secretWith(p dsv.Partition, n dsv.NodeID) ([]byte, error) {
-	mask := id.parts.StoreOf(p, n).Mask
+	mask := id.partitions.StoreOf(p, n).Mask
 	public, err := ecdh.X25519().NewPublicKey(mask[:])
 	if err != nil {
 		return nil, err

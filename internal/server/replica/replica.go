@@ -28,8 +28,8 @@ type Config struct {
 	Log         *commitlog.Log
 	Logger      *slog.Logger
 
-	RowKey    dsv.Secret // 32 bytes, derived from the node's root key, that encrypt the shards
-	MemberKey dsv.Secret // the 32-byte seed of the key that CONFIG has for this node
+	ShardCipherKey dsv.Secret // 32 bytes, derived from the node's root key, that encrypt the shards
+	MemberKey      dsv.Secret // the 32-byte seed of the key that CONFIG has for this node
 
 	// StagedBytes is the most bytes of staged shards. Further PREPAREs are refused.
 	StagedBytes int64
@@ -100,20 +100,20 @@ type Replica struct {
 	Recent     *RecentRecords
 	Gossip     *ProgressGossip
 
-	env          *env
-	holders      *holderTracker
-	joiner       *joiner
-	scrubber     *scrubber
-	checkpointer *checkpointer
-	puller       *puller
-	applier      *applier
-	upkeep       *upkeep
+	env           *env
+	holderChanges *holderTracker
+	joiner        *joiner
+	scrubber      *scrubber
+	checkpointer  *checkpointer
+	puller        *puller
+	applier       *applier
+	upkeep        *upkeep
 }
 
 // New opens the replica in a store, and verifies all its metadata. It returns state.ErrDamaged if some are lost, and
 // ErrSettingsDamaged if the settings must be taken from the log again first.
 func New(cfg Config) (*Replica, error) {
-	if cfg.RowKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
+	if cfg.ShardCipherKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
 		return nil, errors.New("replica: the row key and the member key must have 32 bytes")
 	}
 	e := &env{
@@ -157,19 +157,19 @@ func New(cfg Config) (*Replica, error) {
 
 // assemble makes the parts that depend on the partitions and the identity. Each depends only on earlier ones.
 func (r *Replica) assemble(cfg Config) {
-	e, life, db, parts := r.env, r.Lifecycle, r.Database, r.Partitions
-	r.Appender = newAppender(e, life, parts, r.Health)
-	r.Notifier = newNotifier(parts)
-	r.holders = newHolderTracker(e, life.tasks, db, parts, r.Identity)
-	r.Shards = newShards(e, cfg, db, parts, r.Identity, r.holders, r.Health)
-	r.Recent = &RecentRecords{parts: parts}
-	r.Sync = &SyncMonitor{env: e, parts: parts, identity: r.Identity, health: r.Health, recent: r.Recent}
-	r.puller = newPuller(e, life.tasks, parts, r.Identity, r.Health)
+	e, life, db, partitions := r.env, r.Lifecycle, r.Database, r.Partitions
+	r.Appender = newAppender(e, life, partitions, r.Health)
+	r.Notifier = newNotifier(partitions)
+	r.holderChanges = newHolderTracker(e, life.tasks, db, partitions, r.Identity)
+	r.Shards = newShards(e, cfg, db, partitions, r.Identity, r.holderChanges, r.Health)
+	r.Recent = &RecentRecords{partitions: partitions}
+	r.Sync = &SyncMonitor{env: e, partitions: partitions, identity: r.Identity, health: r.Health, recent: r.Recent}
+	r.puller = newPuller(e, life.tasks, partitions, r.Identity, r.Health)
 	r.Gossip = r.puller.progress
-	r.scrubber = &scrubber{env: e, db: db, parts: parts, identity: r.Identity, shards: r.Shards, onChecked: cfg.OnChecked}
+	r.scrubber = &scrubber{env: e, db: db, partitions: partitions, identity: r.Identity, shards: r.Shards, onChecked: cfg.OnChecked}
 	r.joiner = &joiner{
 		env:         e,
-		parts:       parts,
+		partitions:  partitions,
 		identity:    r.Identity,
 		appender:    r.Appender,
 		shards:      r.Shards,
@@ -180,7 +180,7 @@ func (r *Replica) assemble(cfg Config) {
 		env:          e,
 		tasks:        life.tasks,
 		db:           db,
-		parts:        parts,
+		partitions:   partitions,
 		identity:     r.Identity,
 		appender:     r.Appender,
 		health:       r.Health,
@@ -189,19 +189,19 @@ func (r *Replica) assemble(cfg Config) {
 		progress:     make([]checkpointProgress, cfg.Partitions),
 	}
 	r.applier = &applier{
-		env:       e,
-		db:        db,
-		parts:     parts,
-		identity:  r.Identity,
-		shards:    r.Shards,
-		holders:   r.holders,
-		notifier:  r.Notifier,
-		recent:    r.Recent,
-		puller:    r.puller,
-		fail:      life.fail,
-		onBarrier: r.Appender.barrierApplied,
-		onMark:    r.checkpointer.markApplied,
-		onConfig:  cfg.OnConfig,
+		env:           e,
+		db:            db,
+		partitions:    partitions,
+		identity:      r.Identity,
+		shards:        r.Shards,
+		holderChanges: r.holderChanges,
+		notifier:      r.Notifier,
+		recent:        r.Recent,
+		puller:        r.puller,
+		fail:          life.fail,
+		onBarrier:     r.Appender.barrierApplied,
+		onMark:        r.checkpointer.markApplied,
+		onConfig:      cfg.OnConfig,
 	}
 }
 
@@ -209,53 +209,53 @@ func (r *Replica) assemble(cfg Config) {
 func (r *Replica) assembleServices() {
 	e := r.env
 	r.Freshness = &Freshness{
-		env:      e,
-		health:   r.Health,
-		life:     r.Lifecycle,
-		parts:    r.Partitions,
-		appender: r.Appender,
-		shards:   r.Shards,
-		sync:     r.Sync,
-		applier:  r.applier,
-		puller:   r.puller,
+		env:        e,
+		health:     r.Health,
+		life:       r.Lifecycle,
+		partitions: r.Partitions,
+		appender:   r.Appender,
+		shards:     r.Shards,
+		sync:       r.Sync,
+		applier:    r.applier,
+		puller:     r.puller,
 	}
 	r.Clock = &LogClock{
-		db:       r.Database,
-		parts:    r.Partitions,
-		appender: r.Appender,
-		sync:     r.Sync,
+		db:         r.Database,
+		partitions: r.Partitions,
+		appender:   r.Appender,
+		sync:       r.Sync,
 	}
 	r.Settings = &Settings{
-		env:       e,
-		health:    r.Health,
-		life:      r.Lifecycle,
-		db:        r.Database,
-		parts:     r.Partitions,
-		appender:  r.Appender,
-		shards:    r.Shards,
-		identity:  r.Identity,
-		sync:      r.Sync,
-		freshness: r.Freshness,
-		clock:     r.Clock,
+		env:        e,
+		health:     r.Health,
+		life:       r.Lifecycle,
+		db:         r.Database,
+		partitions: r.Partitions,
+		appender:   r.Appender,
+		shards:     r.Shards,
+		identity:   r.Identity,
+		sync:       r.Sync,
+		freshness:  r.Freshness,
+		clock:      r.Clock,
 	}
 	r.Inspector = &Inspector{
-		env:       e,
-		health:    r.Health,
-		parts:     r.Partitions,
-		shards:    r.Shards,
-		sync:      r.Sync,
-		freshness: r.Freshness,
-		holders:   r.holders,
+		env:           e,
+		health:        r.Health,
+		partitions:    r.Partitions,
+		shards:        r.Shards,
+		sync:          r.Sync,
+		freshness:     r.Freshness,
+		holderChanges: r.holderChanges,
 	}
 	r.upkeep = &upkeep{
-		env:      e,
-		db:       r.Database,
-		parts:    r.Partitions,
-		appender: r.Appender,
-		shards:   r.Shards,
-		sync:     r.Sync,
-		applier:  r.applier,
-		scrubber: r.scrubber,
+		env:        e,
+		db:         r.Database,
+		partitions: r.Partitions,
+		appender:   r.Appender,
+		shards:     r.Shards,
+		sync:       r.Sync,
+		applier:    r.applier,
+		scrubber:   r.scrubber,
 	}
 }
 
@@ -309,7 +309,7 @@ func (r *Replica) loadPartition(tx store.Txn, p *partitionState) error {
 		return err
 	}
 	p.newRank.Store(newRank != nil)
-	if err := r.holders.load(tx, head, p.id); err != nil {
+	if err := r.holderChanges.load(tx, head, p.id); err != nil {
 		return err
 	}
 	return r.Identity.loadStores(tx, p.id)
@@ -325,7 +325,7 @@ func (r *Replica) Start(peers Peers) {
 		r.verifyLoop,
 		r.Settings.cacheLoop,
 		r.Shards.noteMissingLoop,
-		func(ctx context.Context) { r.holders.run(ctx, peers) },
+		func(ctx context.Context) { r.holderChanges.run(ctx, peers) },
 		func(ctx context.Context) { r.puller.run(ctx, peers) },
 	)
 }

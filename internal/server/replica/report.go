@@ -34,13 +34,13 @@ type PartitionStats struct {
 
 // Inspector reports what this node's copy holds, for the status, the metrics and the other nodes.
 type Inspector struct {
-	env       *env
-	health    *health.Monitor
-	parts     *Partitions
-	shards    *Shards
-	sync      *SyncMonitor
-	freshness *Freshness
-	holders   *holderTracker
+	env           *env
+	health        *health.Monitor
+	partitions    *Partitions
+	shards        *Shards
+	sync          *SyncMonitor
+	freshness     *Freshness
+	holderChanges *holderTracker
 }
 
 // Stats returns the current counters.
@@ -52,9 +52,9 @@ func (in *Inspector) Stats() Stats {
 		Damaged:     counts.damaged.Load(),
 		Staged:      counts.staged.Load(),
 		StagedBytes: counts.stagedBytes.Used(),
-		Level:       in.parts.ConfigOf(0).Level,
+		Level:       in.partitions.ConfigOf(0).Level,
 	}
-	for _, p := range in.parts.data {
+	for _, p := range in.partitions.data {
 		ps := PartitionStats{
 			Partition: p.id,
 			Begin:     in.env.log.LastBegin(p.id),
@@ -77,16 +77,16 @@ func (in *Inspector) Info() *wire.Info {
 		MissingShards:   stats.Missing,
 		Repairing:       in.shards.anyDue() || !in.shards.knowsMissing(),
 		Staged:          stats.Staged,
-		Settings:        in.parts.Tokens().Revision(),
-		Epoch:           in.parts.Config().Epoch,
+		Settings:        in.partitions.Tokens().Revision(),
+		Epoch:           in.partitions.Config().Epoch,
 		InSync:          in.freshness.InSync(),
-		HolderChanges:   in.holders.report(),
+		HolderChanges:   in.holderChanges.report(),
 		Partitions:      in.sync.PartitionStatuses(),
 		Stalled:         in.health.Has(health.StallsWrites),
 		Refusing:        in.health.Has(health.ClosesAuthenticate),
 		Level:           meta.Level,
 		Clock:           time.Now().Unix(),
-		SettingsStopped: in.parts.control.stopped(),
+		SettingsStopped: in.partitions.control.stopped(),
 	}
 	if !info.Stalled && in.freshness.throughPeers() {
 		info.Stalled = true // See Stalled.

@@ -18,7 +18,7 @@ func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error)
 	if _, may := s.db.rotationRecords.namespaces.Load(path.NS); !may {
 		return dsv.Path{}, false, nil
 	}
-	labels, err := meta.LookupLabels(tx, s.parts.PartitionOf(path.NS), path)
+	labels, err := meta.LookupLabels(tx, s.partitions.PartitionOf(path.NS), path)
 	secret, isAttached := attachment.SecretOf(path, labels)
 	return secret, isAttached, err
 }
@@ -34,7 +34,7 @@ func (s *Shards) checkRotationRecords(tx store.Txn, q FetchRequest) error {
 		if !isAttached {
 			return err
 		}
-		return cmp.Or(q.Caller.AllowFetch(auth.Read, secret), auth.CheckOrdinary(s.parts.Protected(), secret.NS))
+		return cmp.Or(q.Caller.AllowFetch(auth.Read, secret), auth.CheckOrdinary(s.partitions.Protected(), secret.NS))
 	}
 	for _, ref := range q.Batch {
 		if err := check(ref.Path); err != nil {

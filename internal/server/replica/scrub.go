@@ -37,11 +37,11 @@ func (p pace) sleep(ctx context.Context, began time.Time) {
 // those of destroyed versions, unless they are kept for backups, and those that have long belonged to no version.
 type scrubber struct {
 	*env
-	db        *Database
-	parts     *Partitions
-	identity  *StoreIdentity
-	shards    *Shards
-	onChecked func() // may be nil
+	db         *Database
+	partitions *Partitions
+	identity   *StoreIdentity
+	shards     *Shards
+	onChecked  func() // may be nil
 }
 
 // run scrubs at once and at full speed after an unclean close, and then once in scrubInterval in the background.
@@ -92,7 +92,7 @@ func (s *scrubber) scrubNewRank(ctx context.Context, p *partitionState) error {
 
 // scrub checks each partition, once this store has joined it or it has stopped. It reports whether it came to the end.
 func (s *scrubber) scrub(ctx context.Context, pace pace) bool {
-	for _, p := range s.parts.data {
+	for _, p := range s.partitions.data {
 		for !s.identity.joined(p.id) && !p.stopped() {
 			if !sleep.For(ctx, joinInterval) {
 				return false
@@ -109,7 +109,7 @@ func (s *scrubber) scrub(ctx context.Context, pace pace) bool {
 }
 
 func (s *scrubber) scrubPartition(ctx context.Context, p dsv.Partition, pace pace) error {
-	known := knownShards{readAt: s.parts.Head(p).E}
+	known := knownShards{readAt: s.partitions.Head(p).E}
 	var next []byte
 	for ctx.Err() == nil {
 		began := time.Now()

@@ -18,22 +18,22 @@ import (
 // Settings changes the settings through the control topic, and verifies the signatures of admins. It also keeps the
 // settings cache (cache.go), and detects when the tokens in it are stale (findings.go). [Partitions.Tokens] reads them.
 type Settings struct {
-	env       *env
-	health    *health.Monitor
-	life      *Lifecycle
-	db        *Database
-	parts     *Partitions
-	appender  *Appender
-	shards    *Shards
-	identity  *StoreIdentity
-	sync      *SyncMonitor
-	freshness *Freshness
-	clock     *LogClock
+	env        *env
+	health     *health.Monitor
+	life       *Lifecycle
+	db         *Database
+	partitions *Partitions
+	appender   *Appender
+	shards     *Shards
+	identity   *StoreIdentity
+	sync       *SyncMonitor
+	freshness  *Freshness
+	clock      *LogClock
 }
 
 // SettingScope returns the scope for which settings must currently be signed.
 func (se *Settings) SettingScope() (dsv.SettingScope, error) {
-	conf := se.parts.control.conf.Load()
+	conf := se.partitions.control.conf.Load()
 	if conf == nil {
 		return dsv.SettingScope{}, errUnconfigured
 	}
@@ -45,7 +45,7 @@ func (se *Settings) VerifyAdmin(id string, signed func(key []byte) bool) error {
 	if err := se.mayVerify(); err != nil {
 		return err
 	}
-	return se.parts.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
+	return se.partitions.Tokens().VerifyAdmin(id, time.Now().UnixMicro(), signed)
 }
 
 // VerifyBackup is VerifyAdmin for a token that may make backups.
@@ -53,7 +53,7 @@ func (se *Settings) VerifyBackup(id string, signed func(key []byte) bool) error 
 	if err := se.mayVerify(); err != nil {
 		return err
 	}
-	return se.parts.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
+	return se.partitions.Tokens().VerifyBackup(id, time.Now().UnixMicro(), signed)
 }
 
 func (se *Settings) mayVerify() error {
@@ -71,7 +71,7 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 	if err := se.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
 	}
-	if se.parts.control.stopped() {
+	if se.partitions.control.stopped() {
 		return 0, false, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged,
 			"the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
@@ -91,8 +91,8 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 	}
 	if err == nil {
 		// A log that has lost what others have applied proves nothing, so this node must catch up with them too.
-		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, se.parts.control.peersOffset.Load())}
-		err = se.parts.WaitApplied(ctx, pos)
+		pos := dsv.Position{Partition: commitlog.Control, Offset: max(offset, se.partitions.control.peersOffset.Load())}
+		err = se.partitions.WaitApplied(ctx, pos)
 	}
 	tombstone, readErr := Read(se.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
 	tookEffect, holdsErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.IsApplied(tx, s) })
@@ -116,7 +116,7 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 				"Or somebody tampers with the log: so revoke a new token that you cannot use")
 	}
 	// The revision is lower than the offset suggests if another record had done the same.
-	revision = min(uint64(offset)+1, se.parts.Tokens().Revision())
+	revision = min(uint64(offset)+1, se.partitions.Tokens().Revision())
 	revokesToken := control.IsRevocation(s) && s.GetType() == auth.TokenType
 	return revision, revokesToken && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
 }

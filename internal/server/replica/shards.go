@@ -25,16 +25,16 @@ import (
 // shard of a trimmed version stays a while for backups (keep.go).
 type Shards struct {
 	*env
-	db       *Database
-	parts    *Partitions
-	identity *StoreIdentity
-	holders  *holderTracker
-	health   *health.Monitor
+	db            *Database
+	partitions    *Partitions
+	identity      *StoreIdentity
+	holderChanges *holderTracker
+	health        *health.Monitor
 
-	seal     *state.ShardCipher
+	cipher   *state.ShardCipher
 	latch    *latches
 	roots    *rootCache
-	signer   *signer
+	signer   *ackSigner
 	prepares prepareCache
 
 	staged    []*stagedIndex // by partition
@@ -76,25 +76,25 @@ type freedQuota struct {
 }
 
 func newShards(
-	e *env, cfg Config, db *Database, parts *Partitions, identity *StoreIdentity, holders *holderTracker, h *health.Monitor,
+	e *env, cfg Config, db *Database, partitions *Partitions, identity *StoreIdentity, holderChanges *holderTracker, h *health.Monitor,
 ) *Shards {
 	roots := newRootCache(e.clusterID)
 	s := &Shards{
-		env:       e,
-		db:        db,
-		parts:     parts,
-		identity:  identity,
-		holders:   holders,
-		health:    h,
-		seal:      state.NewShardCipher(cfg.RowKey, e.node),
-		latch:     &latches{last: map[dsv.TxID]chan struct{}{}},
-		roots:     roots,
-		signer:    &signer{keys: identity.keys, roots: roots},
-		prepares:  newPrepareCache(),
-		maxStaged: cfg.StagedBytes,
-		reported:  make(chan state.ShardRef, maxReported),
+		env:           e,
+		db:            db,
+		partitions:    partitions,
+		identity:      identity,
+		holderChanges: holderChanges,
+		health:        h,
+		cipher:        state.NewShardCipher(cfg.ShardCipherKey, e.node),
+		latch:         &latches{last: map[dsv.TxID]chan struct{}{}},
+		roots:         roots,
+		signer:        &ackSigner{keys: identity.keys, roots: roots},
+		prepares:      newPrepareCache(),
+		maxStaged:     cfg.StagedBytes,
+		reported:      make(chan state.ShardRef, maxReported),
 	}
-	for range parts.data {
+	for range partitions.data {
 		s.staged = append(s.staged, newStagedIndex())
 	}
 	s.kept.maxBytes = cmp.Or(cfg.KeptBytes, defaultKeptBytes)
@@ -127,7 +127,7 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 	if err != nil || int(t.Partition) >= len(s.staged) {
 		return state.ErrRow
 	}
-	if t.T0 > s.parts.Head(t.Partition).E+meta.MaxSkew+meta.MaxStep {
+	if t.T0 > s.partitions.Head(t.Partition).E+meta.MaxSkew+meta.MaxStep {
 		// A new log has set the clock back. The transaction can neither commit nor expire, so it blocks no secret.
 		paths = nil
 	}
@@ -178,9 +178,9 @@ func (s *Shards) knowsMissing() bool {
 	if !s.checked.Load() {
 		return false
 	}
-	epoch := max(s.parts.Config().Epoch, 1)
-	return !slices.ContainsFunc(s.parts.data, func(p *partitionState) bool {
-		return s.parts.ConfigOf(p.id).Epoch < epoch || p.newRank.Load()
+	epoch := max(s.partitions.Config().Epoch, 1)
+	return !slices.ContainsFunc(s.partitions.data, func(p *partitionState) bool {
+		return s.partitions.ConfigOf(p.id).Epoch < epoch || p.newRank.Load()
 	})
 }
 
@@ -222,7 +222,7 @@ func (s *Shards) detectUndecided() *health.Finding {
 
 // LastVersion returns the number of a secret's last version here, or 0 if it has none or cannot be read.
 func (s *Shards) LastVersion(path dsv.Path) uint64 {
-	p := s.parts.PartitionOf(path.NS)
+	p := s.partitions.PartitionOf(path.NS)
 	secret, _ := Read(s.db, func(tx store.Txn) (*metapb.SecretRow, error) {
 		secret, _, err := meta.LookupSecret(tx, p, path)
 		return secret, err

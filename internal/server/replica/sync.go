@@ -19,10 +19,10 @@ import (
 // Decision 26 has the rule, and tests/faults/model/forks.pml its model.
 type SyncMonitor struct {
 	*env
-	parts    *Partitions
-	identity *StoreIdentity
-	health   *health.Monitor
-	recent   *RecentRecords
+	partitions *Partitions
+	identity   *StoreIdentity
+	health     *health.Monitor
+	recent     *RecentRecords
 
 	latest       atomic.Pointer[peerView]  // nil before the first call of Observe
 	leftBehindAt atomic.Pointer[time.Time] // when k others first reported a later log, or nil
@@ -63,7 +63,7 @@ func (s *SyncMonitor) view() peerView {
 
 // Observe takes what the other nodes report of their copies now. Call it once a second.
 func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
-	conf := s.parts.Config()
+	conf := s.partitions.Config()
 	for i, p := range s.inReportOrder() {
 		voters := conf.Members
 		if i < len(conf.Holders) {
@@ -73,7 +73,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		self := lists.Count(voters, func(m dsv.NodeID) bool { return m == s.node })
 		s.compare(p, others, electorate{k: s.quorum.K, holders: len(voters), self: self})
 
-		readers := lists.Count(s.parts.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
+		readers := lists.Count(s.partitions.votersOf(p.id), func(m dsv.NodeID) bool { return reportsKafka(from[m], i) })
 		p.kafkaReaders.Store(int64(readers))
 		offsets := lists.Map(statusesOf(conf.Members, from, i), (*wire.PartitionStatus).GetOffset)
 		s.recent.release(p.id, nthLargest(offsets, max(1, len(conf.Members)-1)))
@@ -83,7 +83,7 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 	if lists.Count(reports, s.followsLaterLog) >= s.quorum.K {
 		s.leftBehindAt.CompareAndSwap(nil, new(time.Now()))
 	}
-	if s.parts.control.caughtUp.Load() && !s.parts.logLost() {
+	if s.partitions.control.caughtUp.Load() && !s.partitions.logLost() {
 		s.followed.Store(true)
 	}
 	next := s.nextView(s.view(), reports)
@@ -147,7 +147,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	if v.stuckBy != nil {
 		v.missedRevision = max(old.missedRevision, revisionOf(1))
 	}
-	own := s.parts.Tokens().Revision()
+	own := s.partitions.Tokens().Revision()
 	if old.revision > own {
 		v.revision = max(v.revision, old.revision)
 		v.behindSince = old.behindSince
@@ -163,7 +163,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 // findStuck returns the fault of this node that keeps it from applying a revocation, or nil. A node that is short of
 // space may not restart for a new log.
 func (s *SyncMonitor) findStuck() *health.Finding {
-	if s.parts.logLost() {
+	if s.partitions.logLost() {
 		return s.health.Find(health.StopsApplying, health.DiskLow)
 	}
 	return s.health.Find(health.StopsApplying)
@@ -175,19 +175,19 @@ func (s *SyncMonitor) compare(p *partitionState, others []*wire.PartitionStatus,
 		return status.GetLost() && generationOf(status.GetOffset()) == int64(s.log.Generation())
 	})
 	p.lossReported.Store(lost > 0)
-	recognized := func() bool { return p == s.parts.control || s.identity.recognized(p.id) }
+	recognized := func() bool { return p == s.partitions.control || s.identity.recognized(p.id) }
 	outvoted := p.observe(others, e, recognized)
 	switch {
 	case lost >= e.k: // Nobody can write there, and this node does not read the newest state.
-		s.parts.stopForPeers(p, stopLostElsewhere)
+		s.partitions.stopForPeers(p, stopLostElsewhere)
 	case outvoted:
-		s.parts.stopForPeers(p, stopOutvoted)
+		s.partitions.stopForPeers(p, stopOutvoted)
 	}
 }
 
 // inReportOrder returns the partitions by id, and then the control topic.
 func (s *SyncMonitor) inReportOrder() []*partitionState {
-	return append(slices.Clip(s.parts.data), s.parts.control)
+	return append(slices.Clip(s.partitions.data), s.partitions.control)
 }
 
 // PartitionStatuses returns how far this node is in each partition, and then in the control topic.
@@ -209,7 +209,7 @@ func (s *SyncMonitor) PartitionStatuses() []*wire.PartitionStatus {
 			DigestOffset: at,
 			Digest:       digest[:],
 			Lost:         stop.Reason == state.RecordsLost,
-			ReadsKafka:   s.parts.readsKafka(p),
+			ReadsKafka:   s.partitions.readsKafka(p),
 		})
 	}
 	return statuses
@@ -217,7 +217,7 @@ func (s *SyncMonitor) PartitionStatuses() []*wire.PartitionStatus {
 
 // Differs reports whether another node has another state than this one at the same offset.
 func (s *SyncMonitor) Differs(status *wire.PartitionStatus) bool {
-	p := s.parts.find(status.GetPartition())
+	p := s.partitions.find(status.GetPartition())
 	if p == nil {
 		return false
 	}
@@ -228,12 +228,12 @@ func (s *SyncMonitor) Differs(status *wire.PartitionStatus) bool {
 }
 
 // Behind reports whether this node lacks what k others had applied some seconds ago, as it does at a stale leader.
-func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.parts.get(id).behind() }
+func (s *SyncMonitor) Behind(id dsv.Partition) bool { return s.partitions.get(id).behind() }
 
 // Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
 // So no k nodes have versions that this store has never heard of.
 func (s *SyncMonitor) Confirmed() bool {
-	return !slices.ContainsFunc(s.parts.all, func(p *partitionState) bool {
+	return !slices.ContainsFunc(s.partitions.all, func(p *partitionState) bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return !p.comparison.confirmed()
@@ -243,7 +243,7 @@ func (s *SyncMonitor) Confirmed() bool {
 // peersShowCurrent reports whether, in every partition, k-1 others have answered and show this node to be up to date. A
 // partition that has stopped passes only if the log has lost records that this node has.
 func (s *SyncMonitor) peersShowCurrent() bool {
-	for _, p := range s.parts.all {
+	for _, p := range s.partitions.all {
 		p.mu.Lock()
 		reports := len(p.comparison.last)
 		p.mu.Unlock()
@@ -273,6 +273,6 @@ func (s *SyncMonitor) readsOldLog() bool {
 	if since == nil {
 		return false
 	}
-	awaitsTurn := s.followed.Load() && s.parts.logLost() && time.Since(*since) < restartWindow
+	awaitsTurn := s.followed.Load() && s.partitions.logLost() && time.Since(*since) < restartWindow
 	return !awaitsTurn
 }

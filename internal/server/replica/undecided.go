@@ -27,7 +27,7 @@ const (
 // Undecided returns the Store, Staged and Effects of the answer to a request. Call it before the snapshot is taken:
 // see stagedIndex.
 func (s *Shards) Undecided(q FetchRequest) FetchResponse {
-	index := s.staged[s.parts.PartitionOf(q.Path.NS)]
+	index := s.staged[s.partitions.PartitionOf(q.Path.NS)]
 	a := FetchResponse{Store: s.identity.ID()}
 	if q.Mounts {
 		a.Staged = index.lookupExact(q.Path)

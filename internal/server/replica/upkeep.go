@@ -28,14 +28,14 @@ const (
 
 // upkeep runs the periodic work that no request and no log record triggers.
 type upkeep struct {
-	env      *env
-	db       *Database
-	parts    *Partitions
-	appender *Appender
-	shards   *Shards
-	sync     *SyncMonitor
-	applier  *applier
-	scrubber *scrubber
+	env        *env
+	db         *Database
+	partitions *Partitions
+	appender   *Appender
+	shards     *Shards
+	sync       *SyncMonitor
+	applier    *applier
+	scrubber   *scrubber
 }
 
 // gcLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit. It
@@ -49,7 +49,7 @@ func (u *upkeep) gcLoop(ctx context.Context) {
 		if err := u.shards.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			u.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
 		}
-		for _, p := range u.parts.data {
+		for _, p := range u.partitions.data {
 			if p.stopped() || u.applier.isBlocked() {
 				continue
 			}
@@ -67,25 +67,25 @@ func (u *upkeep) gcLoop(ctx context.Context) {
 // needsBarrier reports whether this node should append a BARRIER now. It reports true only one time in three, so that not
 // all nodes append one at once.
 func (u *upkeep) needsBarrier(p *partitionState) bool {
-	waiting := !u.shards.staged[p.id].empty() && u.parts.Idle(p.id) >= idleThreshold
+	waiting := !u.shards.staged[p.id].empty() && u.partitions.Idle(p.id) >= idleThreshold
 	return waiting && !u.env.log.Blocked(p.id) && rand.IntN(3) == 0
 }
 
 // stuckBehind reports whether the log gives this node no records, although k others have applied more of it. A
 // barrier then shows whether the log has lost them.
 func (u *upkeep) stuckBehind(p *partitionState) bool {
-	behind := p.caughtUp.Load() && u.parts.Applied(p.id) < p.peersOffset.Load()
-	return behind && u.parts.Idle(p.id) >= gcInterval && !u.sync.leftBehind()
+	behind := p.caughtUp.Load() && u.partitions.Applied(p.id) < p.peersOffset.Load()
+	return behind && u.partitions.Idle(p.id) >= gcInterval && !u.sync.leftBehind()
 }
 
 // membersLoop finishes membership changes. It looks for the missing shards in partitions where this node got a rank,
 // and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
 func (u *upkeep) membersLoop(ctx context.Context) {
-	late := make([]int, len(u.parts.data)) // for how many rounds each partition has had an older CONFIG than the control topic
+	late := make([]int, len(u.partitions.data)) // for how many rounds each partition has had an older CONFIG than the control topic
 	for sleep.UntilTick(ctx, membersInterval) {
-		for _, p := range u.parts.data {
+		for _, p := range u.partitions.data {
 			err := u.scrubber.scrubNewRank(ctx, p)
-			newest, own := u.parts.ConfigOf(u.parts.control.id), u.parts.ConfigOf(p.id)
+			newest, own := u.partitions.ConfigOf(u.partitions.control.id), u.partitions.ConfigOf(p.id)
 			outdated := p.caughtUp.Load() && own.Epoch > 0 && own.Epoch < newest.Epoch
 			if err == nil && outdated {
 				late[p.id]++

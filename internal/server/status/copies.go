@@ -14,9 +14,9 @@ import (
 )
 
 // CopyOf returns whether a node's replica follows the log, and which generation. It does not block.
-func CopyOf(node dsv.NodeID, log *commitlog.Log, parts *replica.Partitions, monitor *health.Monitor) divergence.Copy {
+func CopyOf(node dsv.NodeID, log *commitlog.Log, partitions *replica.Partitions, monitor *health.Monitor) divergence.Copy {
 	stopped := func(reason state.StopReason) bool {
-		return slices.ContainsFunc(log.Partitions(), func(p dsv.Partition) bool { return parts.StopOf(p).Reason == reason })
+		return slices.ContainsFunc(log.Partitions(), func(p dsv.Partition) bool { return partitions.StopOf(p).Reason == reason })
 	}
 	c := divergence.Copy{Node: node, Generation: log.Generation(), Stance: divergence.Follows}
 	switch {

@@ -27,10 +27,10 @@ const maxExposed = 100
 // In a large store a count takes longer than a request. So one count runs at a time, and continues after its callers
 // have returned.
 type exposureCounter struct {
-	member  replica.Member
-	db      *replica.Database
-	parts   *replica.Partitions
-	timeout time.Duration // how long a caller waits for a new count
+	member     replica.Member
+	db         *replica.Database
+	partitions *replica.Partitions
+	timeout    time.Duration // how long a caller waits for a new count
 
 	counting singleflight.Group
 	latest   atomic.Pointer[exposureCount]
@@ -49,7 +49,7 @@ type exposureCount struct {
 // findings returns the result of a new count. If that takes too long, it returns the one before, and says how old it is.
 func (c *exposureCounter) findings() []*health.Finding {
 	asked := time.Now()
-	compromised := len(c.parts.Config().Compromised)
+	compromised := len(c.partitions.Config().Compromised)
 	imports := c.exposedImports()
 	if compromised == 0 && imports == 0 {
 		return nil
@@ -81,7 +81,7 @@ func (c *exposureCounter) findings() []*health.Finding {
 // lastFindings returns the result of the latest count. It recounts only after a new compromise or exposed import.
 func (c *exposureCounter) lastFindings() []*health.Finding {
 	latest := c.latest.Load()
-	if latest == nil || latest.compromisedInConfig < len(c.parts.Config().Compromised) || latest.imports < c.exposedImports() {
+	if latest == nil || latest.compromisedInConfig < len(c.partitions.Config().Compromised) || latest.imports < c.exposedImports() {
 		return c.findings()
 	}
 	return latest.findings
@@ -90,7 +90,7 @@ func (c *exposureCounter) lastFindings() []*health.Finding {
 // exposedImports returns a number that rises with each import of an exposed version, and is 0 before the first.
 func (c *exposureCounter) exposedImports() (sum int64) {
 	_ = c.db.View(func(tx store.Txn) error { // Other findings report a store that cannot be read.
-		for p := range dsv.Partition(c.parts.Count()) {
+		for p := range dsv.Partition(c.partitions.Count()) {
 			offset, err := meta.LastExposedImport(tx, p)
 			if err != nil {
 				return err
@@ -103,11 +103,11 @@ func (c *exposureCounter) exposedImports() (sum int64) {
 }
 
 func (c *exposureCounter) count() *exposureCount {
-	count := &exposureCount{began: time.Now(), compromised: math.MaxInt, compromisedInConfig: len(c.parts.Config().Compromised), imports: c.exposedImports()}
+	count := &exposureCount{began: time.Now(), compromised: math.MaxInt, compromisedInConfig: len(c.partitions.Config().Compromised), imports: c.exposedImports()}
 	var all []meta.Exposed
-	for p := range dsv.Partition(c.parts.Count()) {
+	for p := range dsv.Partition(c.partitions.Count()) {
 		// A partition learns of a compromise later than the control topic.
-		count.compromised = min(count.compromised, len(c.parts.ConfigOf(p).Compromised))
+		count.compromised = min(count.compromised, len(c.partitions.ConfigOf(p).Compromised))
 		exposed, err := c.exposedIn(p)
 		if err != nil {
 			failure := health.ExposureUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)

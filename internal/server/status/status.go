@@ -70,7 +70,7 @@ type Reporter struct {
 
 // New returns a Reporter.
 func New(cfg Config) *Reporter {
-	exposure := &exposureCounter{member: cfg.Member, db: cfg.Database, parts: cfg.Partitions, timeout: cfg.Timeout / 8}
+	exposure := &exposureCounter{member: cfg.Member, db: cfg.Database, partitions: cfg.Partitions, timeout: cfg.Timeout / 8}
 	return &Reporter{cfg: cfg, exposure: exposure, started: time.Now()}
 }
 

@@ -13,12 +13,12 @@ import (
 //
 // If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
-	holders, err := r.parts.Holders(req.NS)
+	holders, err := r.partitions.Holders(req.NS)
 	if err != nil { // Run reports it.
 		return
 	}
 	if req.NeedsLog() {
-		r.prober.probeEarly(r.parts.PartitionOf(req.NS))
+		r.prober.probeEarly(r.partitions.PartitionOf(req.NS))
 	}
 	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.member.Quorum.K)
 	if q := r.queues.queueFor(holders, bytes); bytes <= maxLargeBytes && q.announce() {

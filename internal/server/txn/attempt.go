@@ -26,7 +26,7 @@ type prepareReply struct {
 type attempt struct {
 	r           *Runner
 	req         *Request
-	tx          dsv.TxID
+	txid        dsv.TxID
 	preimage    []byte        // secret until the COMMIT, so that nobody else can commit under this id; see dsv.TxIDOf
 	prepare     *meta.Prepare // what the holders and the log get
 	holders     []dsv.NodeID
@@ -81,7 +81,7 @@ const (
 // run sends the PREPAREs, alone or in a group, and then waits for the outcome. It subscribes first, so that it misses
 // no event: this node's applier sends one for each COMMIT of the transaction, from replica's applier.publish.
 func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
-	events, stop := a.r.notifier.Subscribe(a.tx)
+	events, stop := a.r.notifier.Subscribe(a.txid)
 	defer stop()
 	defer func() {
 		for _, abandon := range a.abandons {
@@ -96,7 +96,7 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		a.req.Withdraw()
 		g.awaitRelease(ctx, a)
 		if a.step == stepNew && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.
-			return Result{Tx: a.tx}, quorumError(0, a.writeQuorum, nil, nil)
+			return Result{Tx: a.txid}, quorumError(0, a.writeQuorum, nil, nil)
 		}
 	}
 	if a.step == stepNew {
@@ -150,7 +150,7 @@ func (a *attempt) awaitOutcome(ctx context.Context, events <-chan replica.Event)
 				a.step = stepRecommit
 			}
 		case <-logCheck:
-			if !a.commitSent() && a.r.log.Unresponsive(a.tx.Partition) {
+			if !a.commitSent() && a.r.log.Unresponsive(a.txid.Partition) {
 				return a.fail(replica.ErrLogUnresponsive)
 			}
 		case <-ctx.Done():
@@ -170,7 +170,7 @@ func (a *attempt) probeLog() error {
 	}
 	a.probe = probeSent
 	result := a.probeResult // The prober may keep the callback through a long outage, so it must not capture a, which has the caller's key.
-	if err := a.r.prober.probe(a.tx.Partition, func(err error) { result <- err }); err != nil {
+	if err := a.r.prober.probe(a.txid.Partition, func(err error) { result <- err }); err != nil {
 		return replica.LogError(err)
 	}
 	return nil
@@ -238,7 +238,7 @@ func (a *attempt) onReply(m prepareReply) {
 func (a *attempt) countAcks() {
 	a.countedAcks = a.countedAcks[:0]
 	for rank, ack := range a.verifiedAcks {
-		if ack != nil && a.r.parts.IsCurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
+		if ack != nil && a.r.partitions.IsActiveStore(a.txid.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
 			a.countedAcks = append(a.countedAcks, ack)
 		}
 	}
@@ -282,7 +282,7 @@ func (a *attempt) commitIfReady() error {
 	a.phases.enter(phaseCommit)
 	// Kafka's response is not awaited, since it cannot tell the outcome. Either the applier delivers the COMMIT's event
 	// to awaitOutcome, or the attempt ends with an unknown outcome.
-	err := a.r.appender.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.buildCommit()}}, nil)
+	err := a.r.appender.Append(a.txid.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: a.buildCommit()}}, nil)
 	if err != nil && !a.commitSent() {
 		return replica.LogError(err)
 	}

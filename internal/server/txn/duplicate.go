@@ -22,7 +22,7 @@ func (r *Runner) LookupIdempotencyKey(req *request.Write) (first dsv.TxID, ok bo
 		return first, false, nil
 	}
 	err = r.db.View(func(tx store.Txn) error {
-		first, ok, err = meta.LookupIdempotencyKey(tx, r.parts.PartitionOf(req.NS), req.NS, req.Caller, req.IdempotencyKey)
+		first, ok, err = meta.LookupIdempotencyKey(tx, r.partitions.PartitionOf(req.NS), req.NS, req.Caller, req.IdempotencyKey)
 		return err
 	})
 	return first, ok, err
@@ -42,7 +42,7 @@ func (a *attempt) mayBeDuplicate(ctx context.Context) bool {
 func (a *attempt) finishDuplicate(ctx context.Context, events <-chan replica.Event) (Result, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), duplicateTimeout)
 	defer cancel()
-	if _, err := a.r.appender.Barrier(ctx, a.tx.Partition); err != nil {
+	if _, err := a.r.appender.Barrier(ctx, a.txid.Partition); err != nil {
 		return a.onContextDone(events)
 	}
 	if _, answered, err := a.r.LookupIdempotencyKey(&a.req.Write); err != nil || !answered {

@@ -147,7 +147,7 @@ func (g *group) sendProbes() {
 		for _, a := range members {
 			a.probe = probeSent
 		}
-		if err := g.r.prober.probe(members[0].tx.Partition, done); err != nil {
+		if err := g.r.prober.probe(members[0].txid.Partition, done); err != nil {
 			done(err)
 		}
 	}
@@ -156,7 +156,7 @@ func (g *group) sendProbes() {
 // byPartition splits attempts by their partition, and keeps their order.
 func byPartition(attempts []*attempt) (out [][]*attempt) {
 	for _, a := range attempts {
-		i := slices.IndexFunc(out, func(others []*attempt) bool { return others[0].tx.Partition == a.tx.Partition })
+		i := slices.IndexFunc(out, func(others []*attempt) bool { return others[0].txid.Partition == a.txid.Partition })
 		if i < 0 {
 			i = len(out)
 			out = append(out, nil)
@@ -300,7 +300,7 @@ func (g *group) commit(attempts []*attempt) {
 		if n > 1 && hook.FailPoint(hook.GroupBeforeCommit) {
 			return
 		}
-		if g.r.appender.Append(attempts[0].tx.Partition, record, nil) != nil {
+		if g.r.appender.Append(attempts[0].txid.Partition, record, nil) != nil {
 			return
 		}
 		for _, a := range attempts[:n] {

@@ -92,7 +92,7 @@ func TestEachWriteOfAGroupHasItsOwnOutcome(t *testing.T) {
 		reader, id := c.Grant("reader", auth.Read, "app")
 		warm(t, c, 0)
 		w := puts(c, 7)
-		w[1].Caller, w[1].Proof.Caller = "token:"+id, c.Signer(reader)
+		w[1].Caller, w[1].Proof.Signer = "token:"+id, c.Signer(reader)
 		w[2].Ops[0].Kind = metapb.OpKind_UPDATE
 		w[3].limit = time.Millisecond
 		w[4].IdempotencyKey = "twice"

@@ -25,7 +25,7 @@ func bubble(t *testing.T, opt core.Options, f func(*testing.T, *core.Cluster)) {
 func request(c *core.Cluster, key, value string) *txn.Request {
 	p := core.Path("app", key)
 	caller := c.Signer(c.Token)
-	return &txn.Request{InFlight: new(sync.WaitGroup), Proof: peer.Proof{Caller: caller}, Write: shared.Write{
+	return &txn.Request{InFlight: new(sync.WaitGroup), Proof: peer.Proof{Signer: caller}, Write: shared.Write{
 		NS: p.NS, Caller: "token:" + caller.ID, RequestedAt: time.Now(),
 		Ops: []shared.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}}
 }

@@ -89,8 +89,8 @@ func TestHoldersValidate(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)
 		req := request(c, "K", "v")
-		req.Proof.Caller = c.Signer(auth.NewToken().Text())
-		req.Caller = "token:" + req.Proof.Caller.ID
+		req.Proof.Signer = c.Signer(auth.NewToken().Text())
+		req.Caller = "token:" + req.Proof.Signer.ID
 		_, err := run(c.Nodes[0], 4*time.Second, req)
 		want(t, err, dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "")
 		c.WaitSettled(time.Minute)
@@ -107,7 +107,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 		warm(t, c, 0)
 		c.Nodes[3].Stop()
 		c.DelayLog(0, 450*time.Millisecond)
-		read := func() bool { return c.Nodes[0].Rep.Partitions.IsCurrentStore(0, "n5", c.Nodes[4].Rep.Identity.ID()) }
+		read := func() bool { return c.Nodes[0].Rep.Partitions.IsActiveStore(0, "n5", c.Nodes[4].Rep.Identity.ID()) }
 		for try := 0; try == 0 || read(); try++ { // it may take longer to connect again than to read the JOIN
 			if try == 10 {
 				t.Fatal("it has always read the JOIN already: this shows nothing")

@@ -15,7 +15,7 @@ import (
 // onDecision returns the result for a decision that this node has applied.
 func (a *attempt) onDecision(e replica.Event) (Result, error) {
 	s := e.Decided.Status
-	res := Result{Tx: a.tx, Status: s, Position: e.Position}
+	res := Result{Tx: a.txid, Status: s, Position: e.Position}
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
 		return res, errRetry // another writer has used our txid after our COMMIT was void
@@ -48,13 +48,13 @@ func (a *attempt) noQuorumError(timeout bool) error {
 // aborted, has no effect, and fails with cause.
 func (a *attempt) fail(cause error) (Result, error) {
 	if a.commitSent() {
-		return Result{Tx: a.tx}, request.UnknownOutcome(a.tx)
+		return Result{Tx: a.txid}, request.UnknownOutcome(a.txid)
 	}
 	a.abort()
 	if hook.FailPoint(hook.AfterAbort) {
 		cause = hook.ErrDropped
 	}
-	return Result{Tx: a.tx}, cause
+	return Result{Tx: a.txid}, cause
 }
 
 // onContextDone ends an attempt whose context has ended. If the decision has arrived by now, it returns that.
@@ -80,7 +80,7 @@ func (a *attempt) abort() {
 	}
 	for _, h := range slices.Concat(a.holders, a.learners) {
 		if h != "" {
-			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.tx) })
+			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.txid) })
 		}
 	}
 }

@@ -40,10 +40,10 @@ func (pr *prober) probe(p dsv.Partition, done func(error)) error {
 	return nil
 }
 
-// probeEarly starts the probe that a write is about to need. It does nothing while SyncClock still has to run its own
+// probeEarly starts the probe that a write is about to need. It does nothing while CatchUpForWrite still has to run its own
 // barrier, since the probe could fill the offset at which that barrier would detect lost log records.
 func (pr *prober) probeEarly(p dsv.Partition) {
-	if pr.appender.ClockSynced(p) && !pr.log.Healthy() {
+	if pr.appender.CaughtUpForWrite(p) && !pr.log.Healthy() {
 		_ = pr.probe(p, func(error) {}) // After a failure the log is still not healthy, so the write probes again.
 	}
 }

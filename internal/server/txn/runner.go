@@ -41,16 +41,16 @@ type Config struct {
 
 // Runner runs transactions for one node.
 type Runner struct {
-	member    replica.Member
-	log       *commitlog.Log
-	health    *health.Monitor
-	lifecycle *replica.Lifecycle
-	db        *replica.Database
-	parts     *replica.Partitions
-	appender  *replica.Appender
-	notifier  *replica.Notifier
-	shards    *replica.Shards
-	clock     *replica.LogClock
+	member     replica.Member
+	log        *commitlog.Log
+	health     *health.Monitor
+	lifecycle  *replica.Lifecycle
+	db         *replica.Database
+	partitions *replica.Partitions
+	appender   *replica.Appender
+	notifier   *replica.Notifier
+	shards     *replica.Shards
+	clock      *replica.LogClock
 
 	peers  *peer.Peers
 	tasks  *replica.Tasks
@@ -61,16 +61,16 @@ type Runner struct {
 // New returns a runner; the caller closes it.
 func New(cfg Config) *Runner {
 	return &Runner{
-		member:    cfg.Member,
-		log:       cfg.Log,
-		health:    cfg.Health,
-		lifecycle: cfg.Lifecycle,
-		db:        cfg.Database,
-		parts:     cfg.Partitions,
-		appender:  cfg.Appender,
-		notifier:  cfg.Notifier,
-		shards:    cfg.Shards,
-		clock:     cfg.Clock,
+		member:     cfg.Member,
+		log:        cfg.Log,
+		health:     cfg.Health,
+		lifecycle:  cfg.Lifecycle,
+		db:         cfg.Database,
+		partitions: cfg.Partitions,
+		appender:   cfg.Appender,
+		notifier:   cfg.Notifier,
+		shards:     cfg.Shards,
+		clock:      cfg.Clock,
 
 		peers:  cfg.Peers,
 		tasks:  replica.NewTasks(),
@@ -126,9 +126,9 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 // namespace's partition, which updates the log's clock and the CONFIG. For stale limits, it also does so in the
 // partitions of the parent namespaces.
 func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) error {
-	partitions := []dsv.Partition{r.parts.PartitionOf(ns)}
+	partitions := []dsv.Partition{r.partitions.PartitionOf(ns)}
 	if errors.Is(cause, errStaleLimits) {
-		partitions = lists.Map(meta.Lineage(ns), r.parts.PartitionOf)
+		partitions = lists.Map(meta.Lineage(ns), r.partitions.PartitionOf)
 		slices.Sort(partitions)
 	}
 	for _, p := range slices.Compact(partitions) {
@@ -142,8 +142,8 @@ func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) err
 // Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
 // follow it, or too few holders can be reached. Run makes the same check.
 func (r *Runner) Admit(req *Request) error {
-	p, need := r.parts.PartitionOf(req.NS), r.member.Quorum.W
-	holders, err := r.parts.Holders(req.NS)
+	p, need := r.partitions.PartitionOf(req.NS), r.member.Quorum.W
+	holders, err := r.partitions.Holders(req.NS)
 	if err != nil {
 		return err
 	}
@@ -178,9 +178,9 @@ func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err 
 	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
-	p := r.parts.PartitionOf(req.NS)
-	conf := r.parts.ConfigOf(p) // Admit has seen that there is one
-	if err := r.appender.SyncClock(ctx, p); err != nil {
+	p := r.partitions.PartitionOf(req.NS)
+	conf := r.partitions.ConfigOf(p) // Admit has seen that there is one
+	if err := r.appender.CatchUpForWrite(ctx, p); err != nil {
 		return Result{}, err
 	}
 	a := &attempt{
@@ -190,7 +190,7 @@ func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err 
 		verifiedAcks: make([]*metapb.Ack, conf.Q.N),
 	}
 	_, _ = rand.Read(a.preimage)
-	a.tx = dsv.TxIDOf(p, r.parts.EstimateE(p), r.member.Node, a.preimage)
+	a.txid = dsv.TxIDOf(p, r.partitions.EstimateE(p), r.member.Node, a.preimage)
 	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
 	a.phases.request = req.Proof.Span
 	a.phases.enter(phaseSplit)
@@ -212,10 +212,10 @@ func (a *attempt) buildPrepare(conf *meta.Config) error {
 		return err
 	}
 	var b []byte
-	if b, a.shards, err = a.req.Seal(conf, a.tx, a.r.member.Node, basis); err != nil {
+	if b, a.shards, err = a.req.Seal(conf, a.txid, a.r.member.Node, basis); err != nil {
 		return err
 	}
-	if a.prepare, err = a.r.shards.ReadPrepare(b); err != nil {
+	if a.prepare, err = a.r.shards.DecodePrepare(b); err != nil {
 		return err
 	}
 	return request.CheckLevel(a.prepare, conf.Level)

@@ -220,7 +220,7 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	if writable {
 		t.badger = s.db.NewTransactionAt(t.revision, true)
 		t.writes = map[string][]byte{}
-		t.stopWatch = s.watchForStall()
+		t.endStallWatch = s.watchForStall()
 		t.expiry = time.AfterFunc(writeTimeout, func() { _ = t.abort(store.ErrExpired) })
 	}
 	return t, nil

@@ -32,9 +32,9 @@ func (s *Store) sync(at uint64) error {
 		time.Sleep(time.Until(s.nextSync))
 		began := time.Now()
 		newest := s.snapshots.last()
-		stopWatch := s.watchForStall()
+		endStallWatch := s.watchForStall()
 		err := s.wal.sync()
-		stopWatch()
+		endStallWatch()
 
 		s.syncMu.Lock()
 		s.syncing = false

@@ -23,8 +23,8 @@ type txn struct {
 	revision uint64 // the newest commit that it sees
 
 	// Only a writable transaction has these two.
-	expiry    *time.Timer
-	stopWatch func()
+	expiry        *time.Timer
+	endStallWatch func()
 
 	mu     sync.Mutex // needed because expiry ends the transaction from another goroutine
 	badger *badgerdb.Txn
@@ -69,7 +69,7 @@ func (t *txn) end(reason error) {
 	t.s.snapshots.end(t.revision)
 	if t.mode != store.ReadOnly {
 		t.expiry.Stop()
-		t.stopWatch()
+		t.endStallWatch()
 		<-t.s.writer
 	}
 }
@@ -271,12 +271,12 @@ func (t *txn) commit() (uint64, error) {
 	if len(t.writes) == 0 {
 		return t.revision, nil
 	}
-	low := t.s.opt.FreeFloor
+	floor := t.s.opt.FreeFloor
 	// Deletions free space only after a compaction, so they may use the reserve too.
 	if t.mode == store.ReadWriteReserve || !t.puts {
-		low /= 2
+		floor /= 2
 	}
-	if err := t.s.space.check(t.size, low); err != nil {
+	if err := t.s.space.check(t.size, floor); err != nil {
 		return 0, err
 	}
 	if hook.FailPoint(hook.StoreCommit, t.writes) {

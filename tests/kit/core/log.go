@@ -61,7 +61,7 @@ func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 			continue
 		}
 		for _, m := range inspect.Commits(x.Record) {
-			txs = append(txs, meta.ReadPrepare(m.GetPrepare()).Tx)
+			txs = append(txs, meta.DecodePrepare(m.GetPrepare()).Tx)
 		}
 	}
 	return txs

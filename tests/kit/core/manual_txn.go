@@ -139,7 +139,7 @@ func (h *ManualTxn) Prepare() *meta.Prepare {
 	}
 	b, err := proto.Marshal(p)
 	h.c.Must(err)
-	return meta.ReadPrepare(b)
+	return meta.DecodePrepare(b)
 }
 
 // PrepareRequest returns the request that node i would be sent. A node that is no holder gets the first holder's

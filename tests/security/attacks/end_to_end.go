@@ -135,7 +135,7 @@ func (t *attacker) combinePrepares(bodies [][]byte) (string, error) {
 		sets[s.Set][s.Rank] = parts[1]
 		most = max(most, len(sets[s.Set]))
 		binding := shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.pinned.secret, Set: s.Set}
-		digests := meta.ReadPrepare(parts[0]).Msg.GetOps()[0].GetDigests()
+		digests := meta.DecodePrepare(parts[0]).Msg.GetOps()[0].GetDigests()
 		if value, err := inspect.Combine(t.top.Quorum, binding, digests, sets[s.Set]); err == nil {
 			return string(value.Reveal()), nil
 		}

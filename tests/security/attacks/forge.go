@@ -108,7 +108,7 @@ func (t *attacker) genuineGroup(ctx context.Context) (found *metapb.Record, _ er
 const forger = "token:0123456789abcdef"
 
 func isForged(c *metapb.Commit) bool {
-	return meta.ReadPrepare(c.GetPrepare()).Msg.GetCaller() == forger
+	return meta.DecodePrepare(c.GetPrepare()).Msg.GetCaller() == forger
 }
 
 // forge returns a new secret, and a COMMIT of the operation on that secret which nobody has acknowledged yet.
@@ -151,7 +151,7 @@ func (t *attacker) acknowledged(ctx context.Context, ns dsv.Namespace, commits .
 		return nil, err
 	}
 	conf, _ := meta.Accept(meta.Config{}, first)
-	digests := lists.Map(commits, func(c *metapb.Commit) [32]byte { return meta.ReadPrepare(c.Prepare).Digest })
+	digests := lists.Map(commits, func(c *metapb.Commit) [32]byte { return meta.DecodePrepare(c.Prepare).Digest })
 	for _, c := range commits {
 		c.Acks = nil
 	}

@@ -51,7 +51,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 		staged := len(commit.Acks)
 		merge := proto.UnmarshalOptions{Merge: true}
 		if staged > 0 {
-			h.checkStaged(t, meta.ReadPrepare(prepare).Msg)
+			h.checkStaged(t, meta.DecodePrepare(prepare).Msg)
 			_ = merge.Unmarshal(toAck, commit.Acks[0]) // What comes before a fault counts.
 		}
 		_ = merge.Unmarshal(toCommit, commit)

@@ -97,7 +97,7 @@ func (h *hand) seal(d draft, value string) draft {
 	ops := []dsv.Op{{Kind: dsv.OpPut, Key: d.path.Key, Value: secret(value)}}
 	w := request.NewWrite(request.Author{ID: h.author}, d.path.NS, ops, request.Meta{RequestID: "by-hand"})
 	prepare, shards, err := w.Seal(&h.Config, d.tx, d.gateway, request.Basis{})
-	d.prepare = meta.ReadPrepare(crypt.Must(prepare, err)).Msg
+	d.prepare = meta.DecodePrepare(crypt.Must(prepare, err)).Msg
 	d.shards = shards[0]
 	return d
 }

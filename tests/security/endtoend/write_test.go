@@ -80,7 +80,7 @@ func transactionOf(x exchange) dsv.TxID {
 	if x.URL.Path == direct.PathOutcome {
 		return crypt.Must(dsv.ParseTxID(outcome.Operation))
 	}
-	return meta.ReadPrepare(parts[0]).Tx
+	return meta.DecodePrepare(parts[0]).Tx
 }
 
 // k-1 liars invent an outcome, and append COMMIT or withhold it. The write takes effect once, and the client says so.
@@ -185,7 +185,7 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 		}
 		reuse.Do(func() {
 			var commit direct.Commit
-			prepare := meta.ReadPrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
+			prepare := meta.DecodePrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
 			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, gateway: dsv.NodeID(prepare.Msg.GetGateway())}
 			if err := rival.write(rival.seal(d, "theirs")); err != nil {
 				t.Error(err)

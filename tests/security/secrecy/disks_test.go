@@ -160,7 +160,7 @@ func (h *house) fieldsOfLog(t *testing.T, f fields, log []logRecord, set dsv.Sha
 	t.Helper()
 	tx := set.Tx.Bytes()
 	for _, r := range log {
-		p := meta.ReadPrepare(r.GetCommit().GetPrepare()).Msg
+		p := meta.DecodePrepare(r.GetCommit().GetPrepare()).Msg
 		if !bytes.Equal(p.GetTxid(), tx) {
 			continue
 		}

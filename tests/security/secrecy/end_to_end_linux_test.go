@@ -182,7 +182,7 @@ func memoryOf(t *testing.T, pid int) (dump []byte) {
 func (h *house) mostShards(t *testing.T, ns string, seen []byte) (most int) {
 	for _, record := range h.readLog(t) {
 		for _, commit := range inspect.Commits(record.Record) {
-			prepare := meta.ReadPrepare(commit.GetPrepare())
+			prepare := meta.DecodePrepare(commit.GetPrepare())
 			if prepare.Msg.GetNamespace() != ns {
 				continue
 			}

@@ -58,7 +58,7 @@ func inBubble(t *testing.T, opt core.Options, test func(*site)) {
 			_, err := custodian.WriteShares(s.sharesFile(n), s.Config().ClusterID, n.ID, root, group, func() error { return nil })
 			s.Must(err)
 			conf := n.Config()
-			conf.RowKey = root.Derive(state.ShardKeyLabel)
+			conf.ShardCipherKey = root.Derive(state.ShardKeyLabel)
 			s.Must(n.Open(conf))
 		}
 		for _, n := range s.Nodes {

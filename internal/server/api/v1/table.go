@@ -171,14 +171,14 @@ func (Protocol) Routes() []api.Route {
 }
 
 // writeRoute returns the route of one operation on one secret, which answers a success with the given HTTP status.
-func writeRoute(method, pattern string, kind dsv.OpKind, success int) api.Route {
+func writeRoute(method, pattern string, kind dsv.OpKind, status int) api.Route {
 	return api.Route{
 		Method:  method,
 		Pattern: pattern,
 		Guard:   api.Secret,
 		Verbs:   request.VerbsOf(kind),
 		Write:   true,
-		Handle:  handler(func(c call) error { return c.write(kind, success) }),
+		Handle:  handler(func(c call) error { return c.write(kind, status) }),
 	}
 }
 

@@ -57,7 +57,7 @@ func (c call) put() error {
 
 // write does one operation on the secret of the path, through gateway.Secrets.Write. If that succeeds, it answers with
 // the given HTTP status.
-func (c call) write(kind dsv.OpKind, success int) error {
+func (c call) write(kind dsv.OpKind, status int) error {
 	m, err := c.writeMeta()
 	if err != nil {
 		return err
@@ -66,23 +66,23 @@ func (c call) write(kind dsv.OpKind, success int) error {
 	if err != nil {
 		return err
 	}
-	r := opReader{Op: dsv.Op{Kind: kind, Key: c.Path.Key}, maxValue: c.MaxValue()}
-	defer func() { r.Value.Wipe() }()
-	if err := cmp.Or(c.readOpBody(&r), r.check()); err != nil {
+	op := opReader{Op: dsv.Op{Kind: kind, Key: c.Path.Key}, maxValue: c.MaxValue()}
+	defer func() { op.Value.Wipe() }()
+	if err := cmp.Or(c.readOpBody(&op), op.check()); err != nil {
 		return err
 	}
-	if ifMatch != nil && r.IfVersion != nil && *ifMatch != *r.IfVersion {
+	if ifMatch != nil && op.IfVersion != nil && *ifMatch != *op.IfVersion {
 		return dsv.Invalid("if_version", "differs from If-Match")
 	}
-	r.IfVersion = cmp.Or(ifMatch, r.IfVersion)
-	w, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, r.Op, m)
+	op.IfVersion = cmp.Or(ifMatch, op.IfVersion)
+	written, err := c.Gateway.Secrets.Write(c.Context(), c.Session, c.Path.NS, op.Op, m)
 	if err != nil {
 		return err
 	}
 	if hook.FailPoint(hook.BeforeResponse, c.W) {
 		return nil
 	}
-	err = c.replyWritten(success, w)
+	err = c.replyWritten(status, written)
 	hook.FailPoint(hook.AfterResponse, c.W)
 	return err
 }
