@@ -27,7 +27,7 @@ var Variants = []Variant{
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
-		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { return Result{Tx: a.tx}, cause }; if a.commitSent() {"}}},
+		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { return Result{Tx: a.txid}, cause }; if a.commitSent() {"}}},
 	// The holders are asked to drop their shards after COMMIT was handed to the log.
 	{Name: "abort-after-commit", Seed: 1, Edits: []Edit{
 		{"internal/server/txn/outcome.go", "if a.commitSent() {", "if a.commitSent() { a.abort();"}}},
@@ -79,10 +79,10 @@ var Variants = []Variant{
 		{"internal/server/gateway/read_staged.go", "range a.Staged {", "range a.Staged[:0] {"}}},
 	// A reader ignores the offset of the newest change of the secret.
 	{Name: "reader-without-decided", Seed: 1, Edits: []Edit{
-		{"internal/server/gateway/read_gather.go", "max(r.decidedOffset, answer.Decided,", "max(r.decidedOffset,"}}},
+		{"internal/server/gateway/read_gather.go", "max(r.decidedOffset, response.Decided,", "max(r.decidedOffset,"}}},
 	// A reader ignores the offset of the newest holder change.
 	{Name: "reader-without-holder-change", Seed: 49, Edits: []Edit{
-		{"internal/server/gateway/read_gather.go", "r.decidedOffset, answer.Decided, answer.HoldersChangedAt", "r.decidedOffset, answer.Decided"}}},
+		{"internal/server/gateway/read_gather.go", "r.decidedOffset, response.Decided, response.HoldersChangedAt", "r.decidedOffset, response.Decided"}}},
 	// Stores acknowledge before a holder change is confirmed.
 	{Name: "ack-before-holders-known", Seed: 77, Edits: []Edit{
 		{"internal/server/replica/prepare.go", "if durable {", "if false {"}}},
@@ -138,7 +138,7 @@ var Variants = []Variant{
 		{"internal/server/replica/repair_help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/server/replica/prepare.go", "row := s.seal.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.Seal(`}}},
+		{"internal/server/replica/prepare.go", "row := s.cipher.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.cipher.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/server/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
