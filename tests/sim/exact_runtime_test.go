@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -22,10 +23,23 @@ func init() {
 	hook.Attach(func(h *hook.Handlers) {
 		h.WrapFsync = func(func(*os.File) error) func(*os.File) error { return syncFile }
 		h.StoreCommitted = committed
+		h.StoreHome = numberHome
 		h.DiskFull = diskFull
 		h.CloseOnFullDisk = true
 		h.Override = smallTables
 	})
+}
+
+// homes numbers the homes of stores in the order in which they appear.
+var homes = map[string]int{}
+
+// numberHome replaces the home of a store, which has a real time and an inode. Those differ from run to run, also
+// in length, and the home is stored in a row.
+func numberHome(home string) string {
+	if homes[home] == 0 {
+		homes[home] = len(homes) + 1
+	}
+	return fmt.Sprint("home ", homes[home])
 }
 
 func diskFull() bool {

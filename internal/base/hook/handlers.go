@@ -24,6 +24,7 @@ type Handlers struct {
 	Override         func(l Limit, value int64) int64
 	WrapApplyTxn     func(tx any) any
 	WrapFsync        func(fsync func(*os.File) error) func(*os.File) error
+	StoreHome        func(home string) string
 	DiskFull         func() bool
 	CloseOnFullDisk  bool
 	ShowNewestDigest bool

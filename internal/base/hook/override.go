@@ -38,6 +38,14 @@ func WrapFsync(fsync func(*os.File) error) func(*os.File) error {
 	return fsync
 }
 
+// StoreHome returns home, which identifies the files of a store, or what a test has in its place.
+func StoreHome(home string) string {
+	if Enabled && handlers.StoreHome != nil {
+		return handlers.StoreHome(home)
+	}
+	return home
+}
+
 // DiskFull reports whether a test pretends that the disk has no room.
 func DiskFull() bool { return Enabled && handlers.DiskFull != nil && handlers.DiskFull() }
 

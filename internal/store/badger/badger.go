@@ -192,7 +192,7 @@ func (s *Store) Whole() bool { return s.whole.Load() }
 
 // Home implements store.Backend. Two copies of a directory, or one volume on two machines, have
 // different homes, as far as the system can tell them apart.
-func (s *Store) Home() string { return s.home }
+func (s *Store) Home() string { return hook.StoreHome(s.home) }
 
 // Checked implements store.Backend.
 func (s *Store) Checked() { s.whole.Store(true) }
