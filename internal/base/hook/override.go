@@ -38,6 +38,14 @@ func WrapFsync(fsync func(*os.File) error) func(*os.File) error {
 	return fsync
 }
 
+// StoreLocationID returns home, which identifies the files of a store, or what a test has in its place.
+func StoreLocationID(home string) string {
+	if Enabled && handlers.StoreLocationID != nil {
+		return handlers.StoreLocationID(home)
+	}
+	return home
+}
+
 // DiskFull reports whether a test pretends that the disk has no room.
 func DiskFull() bool { return Enabled && handlers.DiskFull != nil && handlers.DiskFull() }
 

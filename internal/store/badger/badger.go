@@ -192,7 +192,7 @@ func (s *Store) Intact() bool { return s.intact.Load() }
 
 // LocationID implements store.Backend. Two copies of a directory, or one volume on two machines, have different ids, as
 // far as the system can tell them apart.
-func (s *Store) LocationID() string { return s.locationID }
+func (s *Store) LocationID() string { return hook.StoreLocationID(s.locationID) }
 
 // MarkChecked implements store.Backend.
 func (s *Store) MarkChecked() { s.intact.Store(true) }
