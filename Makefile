@@ -137,7 +137,7 @@ test-long: ## the long forms, and all checks that CI leaves out (root on Debian)
 
 .PHONY: sim
 sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 replays that one
-	@set -e; TMPDIR=$$(tests/kit/tmpdir.sh); export TMPDIR; \
+	@set -e; . tests/kit/overlay/goroot.sh; TMPDIR=$$(tests/kit/tmpdir.sh); export TMPDIR; \
 	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; runtime=$$(go run ./tests/kit/overlay/runtime "$$dir"); \
 	go test "$$runtime" -tags hooks -vet=off -count=1 -timeout 0 -v -run 'TestExact|TestClocksOfMachines' ./tests/sim \
 		-seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
@@ -161,7 +161,7 @@ failpoints: ## real nodes exit, panic, sleep or drop at each step between two du
 
 .PHONY: mutants
 mutants: ## variants of the code that are known to be wrong: the tests must catch each; MUTANTS='a b' runs some
-	go run ./tests/faults/mutants $(MUTANTS)
+	. tests/kit/overlay/goroot.sh && go run ./tests/faults/mutants $(MUTANTS)
 
 .PHONY: chaos
 chaos: ## real processes are broken at random under load (root, JDK 17, Maven); RUNS=3, SEED=7, KAFKA=3, or 0 for the embedded broker

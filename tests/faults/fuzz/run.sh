@@ -6,6 +6,7 @@
 # this module are counted. That is several times faster, but gives no guidance inside a library.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/kit/overlay/goroot.sh
 time=${FUZZTIME:-10000x}
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
