@@ -172,7 +172,8 @@ func yamlKey(field *ast.Field) string {
 
 // dsvctlFiles says which file the YAML keys of a package belong to.
 var dsvctlFiles = map[string]string{
-	"main":       "settings",
+	"main":       "settings", // up to release 0.5
+	"cmdutil":    "settings",
 	"contexts":   "contexts",
 	"project":    "project",
 	"policyfile": "access",

@@ -53,6 +53,14 @@ func TestEveryHookIsInTheProduct(t *testing.T) {
 	}
 }
 
+func TestWritePathsExist(t *testing.T) {
+	for _, path := range fail.WritePaths {
+		if _, err := os.Stat(programs.InRoot("internal/server", path)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 func TestWrappedFileCallsCompile(t *testing.T) {
 	list, err := product(root(t), nil)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 
 var (
 	osCall   = regexp.MustCompile(`\bos\.((?:Rename|Remove|RemoveAll|Mkdir|MkdirAll)\()`)
-	fileCall = regexp.MustCompile(`([\w.]+\.(Sync|CloseAtomicallyReplace))\(\)([^.])`) // A dot follows the getter Replica.Sync.
+	fileCall = regexp.MustCompile(`([\w.]+\.(Sync|CloseAtomicallyReplace))\(\)`)
 	failCall = regexp.MustCompile(`[^.]\bfail\.[A-Z]\w*\(`)
 	clause   = regexp.MustCompile(`(?m)^package \w+$`)
 )
@@ -45,7 +45,7 @@ func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
 		if osCall.MatchString(text) {
 			text = osCall.ReplaceAllString(text, "fail.$1") + "var _ os.File\n"
 		}
-		if text = fileCall.ReplaceAllString(text, `fail.Do("$2", $1)$3`); failCall.MatchString(text) {
+		if text = fileCall.ReplaceAllString(text, `fail.Do("$2", $1)`); failCall.MatchString(text) {
 			text = clause.ReplaceAllString(text, `$0; import "github.com/dsvault/dsv/tests/faults/failpoints/fail"`)
 		}
 		if text != string(old) && !strings.HasSuffix(path, "_test.go") {

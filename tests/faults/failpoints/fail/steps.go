@@ -8,8 +8,8 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -29,7 +29,12 @@ var (
 // Writes is set if the steps of a write are hit too. One procedure is enough for these.
 const Writes = "FAIL_WRITES"
 
-var ofAWrite = regexp.MustCompile(` (txn/|replica/(stage|stage_group|decide)\.go)`)
+// WritePaths are the folders and files below internal/server whose steps belong to a write.
+var WritePaths = []string{"txn/", "replica/prepare.go", "replica/prepare_group.go", "replica/decide.go"}
+
+func isOfAWrite(calls string) bool {
+	return slices.ContainsFunc(WritePaths, func(path string) bool { return strings.Contains(calls, " "+path) })
+}
 
 // Step stands before a durable action, and reports whether that is to fail. A step is known by the calls that
 // lead to it and by what it writes. The first two times count as two steps, so that loops are cut as well.
@@ -45,7 +50,7 @@ func Step(writes ...string) bool {
 	}
 	var fresh []string
 	calls := callers()
-	if os.Getenv(Writes) == "" && ofAWrite.MatchString(calls) {
+	if os.Getenv(Writes) == "" && isOfAWrite(calls) {
 		return false
 	}
 	for _, what := range writes {
@@ -66,7 +71,8 @@ func callers() (list string) {
 	for frames, more := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)]), true; more; {
 		var f runtime.Frame
 		f, more = frames.Next()
-		ofProduct := strings.Contains(f.Function, "/dsv/internal/") || strings.HasPrefix(f.Function, "main.")
+		ofCommand := strings.Contains(f.Function, "/dsv/cmd/") || strings.HasPrefix(f.Function, "main.")
+		ofProduct := ofCommand || strings.Contains(f.Function, "/dsv/internal/")
 		if ofProduct && !strings.Contains(f.Function, "/base/hook.") {
 			list += fmt.Sprintf(" %s/%s:%d", path.Base(path.Dir(f.File)), path.Base(f.File), f.Line)
 		}
