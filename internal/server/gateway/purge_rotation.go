@@ -18,9 +18,8 @@ import (
 // rotatedSecret is a secret and the rotation record that is attached to it.
 type rotatedSecret struct{ secret, record dsv.Path }
 
-// runWithRotationRecords runs the transaction for ops and audits it, like runAudited. If it purges secrets, it then
-// purges their rotation records too.
-func (sec *Secrets) runWithRotationRecords(
+// runPurge is runAudited for a transaction that purges secrets. It then purges their rotation records too.
+func (sec *Secrets) runPurge(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
 	rotated, err := sec.rotationRecordsToPurge(s, req.NS, ops)

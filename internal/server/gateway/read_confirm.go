@@ -41,10 +41,14 @@ func (r *quorumRead) countReply(a replica.FetchResponse) {
 	r.staged.add(a, r.secrets.identity.ID())
 }
 
-// toleratesFalseReply reports whether there are enough replies that one of them may be false: any n-w+2 holders include
-// two that have staged an acknowledged write.
+// toleratesFalseReply reports whether there are enough replies that one of them may be false.
 func (r *quorumRead) toleratesFalseReply() bool {
-	return r.replies >= len(r.holders)-r.secrets.member.Quorum.W+2
+	return r.replies >= r.repliesToTolerateOne()
+}
+
+// repliesToTolerateOne is n-w+2. So many holders include two that have staged an acknowledged write.
+func (r *quorumRead) repliesToTolerateOne() int {
+	return len(r.holders) - r.secrets.member.Quorum.W + 2
 }
 
 // hasEnoughReplies reports whether the replies can confirm a state. Where k replies tolerate no false one, as with four

@@ -31,8 +31,7 @@ func (r *quorumRead) sendRequests(ctx context.Context) {
 	if len(acked) < len(r.holders) && !r.match.shareSet().IsZero() {
 		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(acked, uint32(rank)) })
 	}
-	// n-w+2 is the number of replies that toleratesFalseReply requires.
-	if r.confirmed || len(r.holders)-r.secrets.member.Quorum.W+2 <= r.k {
+	if r.confirmed || r.repliesToTolerateOne() <= r.k {
 		r.gathering.Start(r.k)
 	} else {
 		r.gathering.More(r.k + 1) // k replies would tolerate no false one.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,8 +20,7 @@ import (
 // Write makes one change to one secret. An update or put of the value that is current already, by a caller who may read
 // it, changes nothing.
 //
-// CheckWrite validates and authorizes the operation, and transact does the work. runWithRotationRecords, which lies
-// between, only adds the audit records unless the operation is a purge.
+// CheckWrite validates and authorizes the operation, and transact does the work.
 func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error) {
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
@@ -36,7 +36,7 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 		}
 		options.MovedTo = to
 	}
-	out, _, err := sec.runWithRotationRecords(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
+	out, _, err := sec.runOps(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
@@ -57,7 +57,7 @@ func (sec *Secrets) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = sec.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = sec.runWithRotationRecords(ctx, s, sec.newRequest(s, ns, ops, m), ops, request.CompareNothing)
+		out.Written, out.Position, err = sec.runOps(ctx, s, sec.newRequest(s, ns, ops, m), ops, request.CompareNothing)
 	}
 	return out, request.WithOp(err, "batch", ns.String())
 }
@@ -69,6 +69,16 @@ func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Met
 		m.Preconditions = nil
 	}
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
+}
+
+// runOps runs the transaction that req has for ops. A purge also takes rotation records along.
+func (sec *Secrets) runOps(
+	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
+) ([]dsv.Written, dsv.Position, error) {
+	if slices.ContainsFunc(ops, isPlainPurge) {
+		return sec.runPurge(ctx, s, req, ops, compare)
+	}
+	return sec.runAudited(ctx, s, req, compare)
 }
 
 // runAudited calls transact, and writes an audit record for each operation.
