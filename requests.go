@@ -117,7 +117,7 @@ type Consistency string
 const (
 	Strict Consistency = "strict" // linearizable
 	Index  Consistency = "index"  // up to the log's end as one broker reports it
-	Local  Consistency = "local"  // the node's own state, without asking the log or other nodes
+	Local  Consistency = "local"  // the node's own metadata, without asking the log; a value still needs k shards
 )
 
 // ReadOptions say which version of a secret to read, and how fresh it must be. The zero value makes a strict read of

@@ -51,7 +51,9 @@ func DecodePrepare(b []byte) *Prepare {
 	if err != nil || err2 != nil || !validTexts(p.Msg) {
 		return p
 	}
-	p.Tx, p.NS, p.void = tx, ns, cmp.Or(p.readOps(), p.readChecks())
+	opsVoid := p.readOps()
+	checksVoid := p.readChecks()
+	p.Tx, p.NS, p.void = tx, ns, cmp.Or(opsVoid, checksVoid)
 	return p
 }
 

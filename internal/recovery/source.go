@@ -38,7 +38,8 @@ type Host interface {
 	NextLog(generation int) (Report, error)
 }
 
-// Replica is what a Source needs of a node that has a replica. Methods without a comment are those of replica.Replica.
+// Replica is what a Source needs of a node that has a replica. Methods without a comment are those of the parts
+// of replica.Replica.
 type Replica interface {
 	Config() meta.Config
 	StopOf(dsv.Partition) state.Stop

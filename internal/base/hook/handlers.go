@@ -24,7 +24,7 @@ type Handlers struct {
 	Override         func(l Limit, value int64) int64
 	WrapApplyTxn     func(tx any) any
 	WrapFsync        func(fsync func(*os.File) error) func(*os.File) error
-	StoreLocationID  func(home string) string
+	StoreLocationID  func(id string) string
 	DiskFull         func() bool
 	CloseOnFullDisk  bool
 	ShowNewestDigest bool

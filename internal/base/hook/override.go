@@ -38,12 +38,12 @@ func WrapFsync(fsync func(*os.File) error) func(*os.File) error {
 	return fsync
 }
 
-// StoreLocationID returns home, which identifies the files of a store, or what a test has in its place.
-func StoreLocationID(home string) string {
+// StoreLocationID returns id, which identifies the files of a store, or what a test has in its place.
+func StoreLocationID(id string) string {
 	if Enabled && handlers.StoreLocationID != nil {
-		return handlers.StoreLocationID(home)
+		return handlers.StoreLocationID(id)
 	}
-	return home
+	return id
 }
 
 // DiskFull reports whether a test pretends that the disk has no room.

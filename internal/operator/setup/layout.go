@@ -27,7 +27,7 @@ const (
 // Layout returns the paths in the directory of a cluster.
 type Layout struct{ Dir string }
 
-// Paths of the whole cluster. CACert is the certificate that clients trust, People has the
+// Paths of the whole cluster. CACert is the certificate that clients trust, Custodians has the
 // custodians' public keys, and CustodianCluster has what a custodian must know of the cluster.
 func (l Layout) Topology() string  { return filepath.Join(l.Dir, TopologyFile) }
 func (l Layout) CA() string        { return filepath.Join(l.Dir, "ca") }

@@ -31,7 +31,7 @@ type Topology struct {
 	Cluster config.ClusterConfig `yaml:"cluster"`
 	// Config is the signed first CONFIG record in base64, from which the ID is derived. init writes it.
 	Config string `yaml:"config,omitempty"`
-	// Fingerprint is that of people.Cluster. It is empty until an operator key is replaced.
+	// Fingerprint is that of custodian.Cluster. It is empty until an operator key is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
 	// Protected lists the prefixes that init or a restore protects, with / for all. Later it follows the log.
 	Protected []string `yaml:"protected,omitempty,flow"`

@@ -86,8 +86,8 @@ func (w *wal) openNewest() error {
 		return nil
 	}
 	logs, err := dataFiles(w.dir, ".mem")
-	err = cmp.Or(err, w.syncAll())
-	if err != nil {
+	syncErr := w.syncAll()
+	if err := cmp.Or(err, syncErr); err != nil {
 		return err
 	}
 	if len(logs) == 0 {

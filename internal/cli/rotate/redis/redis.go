@@ -47,7 +47,10 @@ func (t *Target) Complete(dir string) error {
 	case t.AdminPasswordFile == "":
 		return dsv.Invalid("admin_password_file", "is missing")
 	}
-	return cmp.Or(target.CheckName("user", t.User, maxNameLen), t.Server.Complete(dir, defaultPort))
+	if err := target.CheckName("user", t.User, maxNameLen); err != nil {
+		return err
+	}
+	return t.Server.Complete(dir, defaultPort)
 }
 
 // Users implements target.Target.

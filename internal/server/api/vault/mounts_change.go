@@ -40,8 +40,8 @@ func (c *call) readMountRequest() (q mountRequest, err error) {
 	config := &params{jsonNode: body.object("config")}
 	q.engine = body.text("type")
 	q.change.Version = int64(options.integer("version"))
-	q.change.DefaultLeaseSeconds = cmp.Or(leaseTime(config, defaultLeaseTTL), leaseTime(body, defaultLeaseTTL))
-	q.change.MaxLeaseSeconds = cmp.Or(leaseTime(config, maxLeaseTTL), leaseTime(body, maxLeaseTTL))
+	q.change.DefaultLeaseSeconds = eitherLeaseTime(config, body, defaultLeaseTTL)
+	q.change.MaxLeaseSeconds = eitherLeaseTime(config, body, maxLeaseTTL)
 	if body.has("description") && !body.get("description").isNull() {
 		q.change.Description = new(body.text("description"))
 	}
@@ -51,6 +51,13 @@ func (c *call) readMountRequest() (q mountRequest, err error) {
 		otherSettings(options, "version"),
 	)
 	return q, cmp.Or(body.err, options.err, config.err)
+}
+
+// eitherLeaseTime returns the lease time in config, or else the one in body. Both must be well-formed.
+func eitherLeaseTime(config, body *params, name string) *int64 {
+	ofConfig := leaseTime(config, name)
+	ofBody := leaseTime(body, name)
+	return cmp.Or(ofConfig, ofBody)
 }
 
 // leaseTime reads a lease time in seconds. It is nil if the request leaves it as it is.

@@ -120,7 +120,8 @@ func (c *call) createChild() error {
 	}
 	label := strings.TrimSuffix("token-"+body.text("display_name"), "-") // Terraform replaces a token that shows another.
 	roles, err := childRoles(body.list("policies"), c.Session.Describe())
-	if err := cmp.Or(err, checkChild(body)); err != nil {
+	bodyErr := checkChild(body)
+	if err := cmp.Or(err, bodyErr); err != nil {
 		return err
 	}
 	child, err := c.Gateway.Logins.CreateChildFromSpec(c.Context(), c.Session, gateway.ChildSpec{Lifetime: lifetime, Roles: roles, Label: label})

@@ -73,7 +73,9 @@ func (c *call) warnIfCapped(requested time.Duration, token dsv.Login) {
 
 // childLifetime reads how long a new child is to last. A child that is not renewable has only a TTL.
 func childLifetime(body *params) (lifetime auth.Lifetime, renewable bool, _ error) {
-	ttl := cmp.Or(body.duration("ttl"), body.duration("lease"))
+	ttl := body.duration("ttl")
+	lease := body.duration("lease") // It must be well-formed even if ttl wins.
+	ttl = cmp.Or(ttl, lease)
 	period := body.duration("period")
 	explicitMax := body.duration("explicit_max_ttl")
 	renewable = body.text("renewable") == "" || body.boolean("renewable")
