@@ -107,10 +107,10 @@ func TestHoldersConfirm(t *testing.T) {
 		return len(row.NextSum) > 0
 	}
 	if confirmed("x1", "x2", "n1", "n2") {
-		t.Error("two owners are enough")
+		t.Error("two holders are enough")
 	}
 	if !confirmed("n3") {
-		t.Error("three owners are not enough")
+		t.Error("three holders are not enough")
 	}
 }
 
@@ -136,9 +136,9 @@ func TestStopgapAfterAChangeOfMembers(t *testing.T) {
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
 	second, written := write(complete, "n3", "n4")
 	if !written || row.Due || row.Complete != complete {
-		t.Errorf("k owners: %v", row)
+		t.Errorf("k holders: %v", row)
 	}
 	if _, written := write(second, "n3", "n4"); written {
-		t.Errorf("k owners are enough for the next one: %v", row)
+		t.Errorf("k holders are enough for the next one: %v", row)
 	}
 }

@@ -138,7 +138,7 @@ func TestTooOld(t *testing.T) {
 	w.voided(VoidSignature, sign("n1", w.cfg))
 	for signer, want := range map[string]string{"n1": VoidSignature, "operator-1": ""} {
 		if c, void := acceptUpTo(Level+1, w.cfg, sign(signer, w.cfg)); void != want || len(c.Holders) != w.cfg.Partitions {
-			t.Errorf("a client finds the CONFIG of %s void for %q, with the owners %v", signer, void, c.Holders)
+			t.Errorf("a client finds the CONFIG of %s void for %q, with the holders %v", signer, void, c.Holders)
 		}
 	}
 	old := w.cfg

@@ -141,7 +141,7 @@ func TestLearnerTriesAgain(t *testing.T) {
 		c.Nodes[4].Repair.Start()
 		time.Sleep(20 * time.Second)
 		if h, _, _ := learner.Rep.Shards.Missing(0, nil, 9); len(h) > 0 {
-			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Freshness.InSync(), c.Nodes[4].Rep.Freshness.InSync(), time.Until(h[0].Due))
+			t.Errorf("others whole %v %v; the learner tries in %v", c.Nodes[3].Rep.Freshness.InSync(), c.Nodes[4].Rep.Freshness.InSync(), time.Until(h[0].Due))
 		}
 	})
 }

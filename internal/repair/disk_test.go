@@ -76,7 +76,7 @@ func TestNewDiskWithASnapshot(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		if s := fresh.Rep.Inspector.Stats(); s.Shards != 20 {
-			t.Errorf("it passes for filled with %d shards and %d holes", s.Shards, s.Missing)
+			t.Errorf("it passes for filled with %d shards and %d missing shards", s.Shards, s.Missing)
 		}
 	})
 }
@@ -107,7 +107,7 @@ func TestNewDiskWhileOthersAreAway(t *testing.T) {
 			return nil
 		})
 		if missing := fresh.Rep.Inspector.Stats().Missing; missing != 1 || fresh.Rep.Freshness.InSync() {
-			t.Errorf("%d holes, whole: %v", missing, fresh.Rep.Freshness.InSync())
+			t.Errorf("%d missing shards, whole: %v", missing, fresh.Rep.Freshness.InSync())
 		}
 		c.Nodes[3].Start()
 		all(t, c, 2)

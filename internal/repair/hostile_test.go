@@ -150,7 +150,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		c.Must(n.Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		time.Sleep(time.Minute)
 		if h := n.Rep.Inspector.Stats().Missing; h > 0 {
-			t.Errorf("%d holes; the liar was asked %d times", h, calls.Load())
+			t.Errorf("%d missing shards; the liar was asked %d times", h, calls.Load())
 		}
 	})
 }

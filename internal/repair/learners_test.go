@@ -32,12 +32,12 @@ func TestAHolderAndItsLearnerCopyTheirShard(t *testing.T) {
 		c.Cut(0, 4)
 		learner.Start()
 		if time.Sleep(time.Minute); learner.Rep.Inspector.Stats().Shards != 1 {
-			t.Fatal("the heir has no shard")
+			t.Fatal("the learner has no shard")
 		}
 		lose(c, set, 0)
 		c.Must(old.Rep.Shards.NoteMissing(ctx, lost))
 		if time.Sleep(time.Minute); old.Rep.Inspector.Stats().Missing != 0 || log.given.Load() {
-			t.Errorf("the owner has %d holes; named as lost: %v", old.Rep.Inspector.Stats().Missing, log.given.Load())
+			t.Errorf("the holder has %d missing shards; named as lost: %v", old.Rep.Inspector.Stats().Missing, log.given.Load())
 		}
 		ranks := []int{old.Rank(lost.Path.NS), other.Rank(lost.Path.NS)}
 		for _, from := range []*core.Node{old, learner} {
@@ -91,7 +91,7 @@ func TestAHolderAndItsLearnerCountOnce(t *testing.T) {
 		lose(c, versionSet(c, "K", w.Version), 2)
 		c.Must(c.Nodes[2].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
 		if time.Sleep(time.Minute); c.Nodes[2].Rep.Inspector.Stats().Missing != 1 {
-			t.Error("it has no hole")
+			t.Error("it has no missing shard")
 		}
 	})
 	if log.given.Load() {

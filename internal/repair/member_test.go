@@ -44,7 +44,7 @@ func replaced(t *testing.T, late bool) {
 		}
 		next, learners, err := c.ConfigWithMember(fresh).AssignLearners(old.ID, fresh.ID)
 		if c.Must(err); learners[fresh.ID] != 3 {
-			t.Fatalf("heirs %v", learners)
+			t.Fatalf("learners %v", learners)
 		}
 		c.ActivateConfig(next, commitlog.Control) // the tool ends here
 		write(50)
@@ -59,7 +59,7 @@ func replaced(t *testing.T, late bool) {
 			return nil
 		})
 		if n := fresh.Rep.Inspector.Stats().Shards; n != 100 {
-			t.Errorf("the heir has %d shards", n)
+			t.Errorf("the learner has %d shards", n)
 		}
 		for _, n := range c.Nodes {
 			n.Ready()
@@ -67,7 +67,7 @@ func replaced(t *testing.T, late bool) {
 		write(10)
 		c.WaitSettled(time.Second) // A write returns before each holder has applied its commit.
 		if n := fresh.Rep.Inspector.Stats(); n.Shards != 110 || n.Missing > 0 {
-			t.Errorf("the heir did not get the newest shards: %+v", n)
+			t.Errorf("the learner did not get the newest shards: %+v", n)
 		}
 		c.ActivateConfig(c.Config().RemoveMember(old.ID), commitlog.Control)
 		select {

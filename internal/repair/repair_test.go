@@ -220,7 +220,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if st := c.Nodes[0].Rep.Inspector.Stats(); st.Missing != 1 {
-			t.Errorf("%d holes", st.Missing)
+			t.Errorf("%d missing shards", st.Missing)
 		}
 		if n := c.Nodes[0].Repair.Unreadable(); n != 1 {
 			t.Errorf("%d versions count as unreadable", n)

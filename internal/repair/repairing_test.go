@@ -17,7 +17,7 @@ func TestAHolderIsRepairingWhileAShardIsDue(t *testing.T) {
 		expect := func(when string, missing int64, repairing bool) {
 			t.Helper()
 			if info := n.Rep.Inspector.Info(); info.MissingShards != missing || info.Repairing != repairing {
-				t.Errorf("%s: %d holes, repairing %v", when, info.MissingShards, info.Repairing)
+				t.Errorf("%s: %d missing shards, repairing %v", when, info.MissingShards, info.Repairing)
 			}
 		}
 		miss := func(key string) {

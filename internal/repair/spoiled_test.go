@@ -79,7 +79,7 @@ func nextRepairIn(t *testing.T, n *core.Node) time.Duration {
 	time.Sleep(time.Minute)
 	missing, _, err := n.Rep.Shards.Missing(0, nil, 10)
 	if err != nil || len(missing) != 1 {
-		t.Fatalf("%d holes, %v", len(missing), err)
+		t.Fatalf("%d missing shards, %v", len(missing), err)
 	}
 	return time.Until(missing[0].Due)
 }

@@ -93,7 +93,7 @@ func checkFingerprint(t *testing.T, l setup.Layout, before *custodian.Cluster, o
 		return recovery.Header{ClusterID: after.ID, Configs: list}.MatchesFingerprint(after.Fingerprint)
 	}
 	if after.Fingerprint != before.Fingerprint {
-		t.Errorf("people/cluster.yaml: %.8s became %.8s (topology %.8s). True backups fit: %v. The thief's fit: %v",
+		t.Errorf("people/cluster.yaml: %.8s became %.8s (topology %.8s). True backups fit: %v. The attacker's fit: %v",
 			before.Fingerprint, after.Fingerprint, setuptest.Stored(t, l).Fingerprint, proves(ours), proves(forged))
 	}
 }

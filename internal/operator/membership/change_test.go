@@ -180,7 +180,7 @@ func TestSecondLearner(t *testing.T) {
 	now, _, _ = plan(now, Change{Old: "n2", New: setup.Node{ID: "n6"}}, nil)
 	for _, ch := range []Change{{Old: "n2", New: setup.Node{ID: "n7"}}, {Old: "n6", New: setup.Node{ID: "n7"}}} {
 		if _, learners, err := plan(now, ch, nil); err == nil {
-			t.Errorf("replace %s n7: heirs %v", ch.Old, learners)
+			t.Errorf("replace %s n7: learners %v", ch.Old, learners)
 		}
 	}
 }
@@ -218,7 +218,7 @@ func TestALeavingNodeIsNoLearner(t *testing.T) {
 	c, _, err = plan(c, Change{Old: "n1", New: setup.Node{ID: "n8"}}, nil)
 	setuptest.Must(t, err)
 	if _, learners, err := plan(c, Change{Old: "n2", Gone: true}, nil); err != nil || learners["n1"] > 0 {
-		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", learners, err)
+		t.Errorf("n1 is being replaced, and the learners of n2 are %v, %v", learners, err)
 	}
 }
 

@@ -69,7 +69,7 @@ func TestAttackerBetweenAppendAndRead(t *testing.T) {
 		return after.Fingerprint == "" || recovery.Header{ClusterID: after.ID, Configs: list}.MatchesFingerprint(after.Fingerprint)
 	}
 	if _, now, _ := r.KnownConfigs(); now.Sum == fork.Sum {
-		t.Errorf("log.config has the thief's CONFIG in place of the one sent. True backups fit: %v, the thief's: %v", proves(ours...), proves(ours[0], pb))
+		t.Errorf("log.config has the attacker's CONFIG in place of the one sent. True backups fit: %v, the attacker's: %v", proves(ours...), proves(ours[0], pb))
 	}
 	out := new(strings.Builder)
 	t.Log("run again, as told:", rekey.Replace(ctx, setuptest.View(t, l, out), key, ""), out)

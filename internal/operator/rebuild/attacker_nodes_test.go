@@ -231,12 +231,12 @@ func TestAReplacedKeyGetsNoSnapshot(t *testing.T) {
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
 			var rows []*metapb.Chunk
-			thief := recovery.Client{Author: auth.Operator}
+			attacker := recovery.Client{Author: auth.Operator}
 			attack(t, func(r *attacked) {
 				replace(r)
-				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.compromised
+				rows, attacker.Cluster, attacker.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.compromised
 			})
-			if err := restarted(t, thief, rows).Client.Rows(t.Context(), recovery.Snapshot, 0, func(*metapb.Chunk) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
+			if err := restarted(t, attacker, rows).Client.Rows(t.Context(), recovery.Snapshot, 0, func(*metapb.Chunk) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
 				t.Errorf("the replaced key is not refused: %v", err)
 			}
 		})

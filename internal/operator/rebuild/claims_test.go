@@ -137,7 +137,7 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 		})(n.Store)
 		a.Must(n.Rep.Shards.NoteMissing(t.Context(), state.ShardRef{Path: k, Version: 1}))
 		if n.Rep.Inspector.Stats().Missing != 1 {
-			t.Fatal("no hole")
+			t.Fatal("no missing shard")
 		}
 		for i := range 3 {
 			a.snap(i)

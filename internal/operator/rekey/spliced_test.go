@@ -62,7 +62,7 @@ func TestASplicedHistoryChoosesNoFingerprint(t *testing.T) {
 	t.Logf("%v\n%s", err, out)
 	known, _, _ := setuptest.View(t, l, io.Discard).KnownConfigs()
 	if f := setuptest.Stored(t, l).Fingerprint; f != "" && !slices.Contains(meta.Fingerprints(known), f) {
-		t.Errorf("fingerprint %.8s fits neither log.config nor any true backup; the thief's history: %v", f, slices.Contains(meta.Fingerprints(forged), f))
+		t.Errorf("fingerprint %.8s fits neither log.config nor any true backup; the attacker's history: %v", f, slices.Contains(meta.Fingerprints(forged), f))
 	}
 	// The attacker is shut out, and the log has the true history again.
 	end, err = log.EndOffset(ctx, commitlog.Control)

@@ -93,7 +93,7 @@ func TestSlowUnauthenticatedClientsDoNotStopAdministration(t *testing.T) {
 	}
 	reading.Wait()
 	if got := send(strings.NewReader(`{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`)); got != http.StatusForbidden {
-		t.Errorf("status %d, want the coordinator's own answer", got)
+		t.Errorf("status %d, want the gateway's own answer", got)
 	}
 	close(end)
 	all.Wait()

@@ -65,7 +65,7 @@ func TestPostponedRepair(t *testing.T) {
 		}
 		log.Lock()
 		if n := strings.Count(log.b.String(), "again_in=10m"); n > 2 {
-			t.Errorf("two holes, %d error lines in eight minutes that each say again_in=10m", n)
+			t.Errorf("two missing shards, %d error lines in eight minutes that each say again_in=10m", n)
 		}
 		log.Unlock()
 		for range 3 * 60 {

@@ -290,7 +290,7 @@ func TestAHolderLeavesDuringTheQuery(t *testing.T) {
 // A member that holds nothing can leave while another one is off: no reader asks it.
 func TestASpareLeaves(t *testing.T) {
 	bubble(t, core.Options{Nodes: 5, Quorum: tight.Quorum}, func(t *testing.T, c *core.Cluster) {
-		if owns, _ := c.Config().PartitionCounts("n5"); owns > 0 {
+		if holds, _ := c.Config().PartitionCounts("n5"); holds > 0 {
 			t.Fatal("n5 is no spare")
 		}
 		c.Nodes[3].Stop()

@@ -159,7 +159,7 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if d := time.Since(began); d > time.Minute {
-			t.Errorf("%d holes stayed for %v after all nodes were well", missing, d)
+			t.Errorf("%d missing shards stayed for %v after all nodes were well", missing, d)
 		}
 	})
 }

@@ -36,7 +36,7 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 			said[m] = &wire.Info{Partitions: rep.Sync.PartitionStatuses()}
 			rep.Sync.Observe(said)
 			if rep.Sync.Observe(said); rep.Freshness.InSync() != (len(said) == 3) {
-				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Freshness.InSync())
+				t.Errorf("the spare member hears %d holders: whole %v", len(said), rep.Freshness.InSync())
 			}
 		}
 	})

@@ -94,7 +94,7 @@ func TestGossipKeyAlone(t *testing.T) {
 		d.MergeRemoteState(b, true)
 	}
 	if m := g.Member("n2"); m.Software != "" {
-		t.Errorf("a thief is believed: %+v", m)
+		t.Errorf("an attacker is believed: %+v", m)
 	}
 	d.NotifyMsg(g.encryptState(s))
 	if m := g.Member("n2"); m.Software != "lie" {

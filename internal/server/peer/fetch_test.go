@@ -56,7 +56,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 		synctest.Wait() // until the holders have looked at what was asked for
 		for _, n := range c.Nodes {
 			if st := n.Rep.Inspector.Stats(); st.Damaged != 0 || st.Missing != 0 {
-				t.Errorf("%s: the attack left %d damaged rows and %d holes", n.ID, st.Damaged, st.Missing)
+				t.Errorf("%s: the attack left %d damaged rows and %d missing shards", n.ID, st.Damaged, st.Missing)
 			}
 		}
 	})

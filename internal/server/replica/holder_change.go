@@ -160,8 +160,8 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 	}
 
 	type answer struct {
-		node   dsv.NodeID
-		owners []*wire.HolderChanges // nil, or one for each partition
+		node    dsv.NodeID
+		changes []*wire.HolderChanges // nil, or one for each partition
 	}
 	members := o.partitions.Config().Members
 	answers := make(chan answer, len(members))
@@ -182,7 +182,7 @@ func (o *holderTracker) poll(ctx context.Context, peers Peers, limit time.Durati
 	for range members {
 		select {
 		case a := <-answers:
-			for i, changes := range a.owners {
+			for i, changes := range a.changes {
 				polls[i].responses[a.node] = changes
 			}
 		case <-pollCtx.Done():

@@ -44,7 +44,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 			}
 		}
 		if at := n.Rep.Partitions.Head(0).HoldersChangedAt; at != 0 {
-			t.Errorf("a crash changed the owners, at %d", at)
+			t.Errorf("a crash changed the holders, at %d", at)
 		}
 		off := h.Commit() // 4 acknowledgements, one of them dead
 		n.Applied(0, off)
@@ -80,11 +80,11 @@ func TestCopyOfADirectoryIsAHolderChange(t *testing.T) {
 		}
 		n.Stop()
 		if at := start("a"); at != 0 {
-			t.Errorf("a directory that was closed cleanly changed the owners, at %d", at)
+			t.Errorf("a directory that was closed cleanly changed the holders, at %d", at)
 		}
 		n.Crash()
 		if at := start("a"); at != 0 {
-			t.Errorf("a crash changed the owners, at %d", at)
+			t.Errorf("a crash changed the holders, at %d", at)
 		}
 		n.Crash()
 		at := start("b")
@@ -93,7 +93,7 @@ func TestCopyOfADirectoryIsAHolderChange(t *testing.T) {
 		}
 		n.Crash()
 		if now := start("b"); now != at {
-			t.Errorf("a crash of the copy changed the owners, at %d", now)
+			t.Errorf("a crash of the copy changed the holders, at %d", now)
 		}
 		c.CutLog(1)
 		n.Crash()
@@ -203,7 +203,7 @@ func TestEmptyStoreReplays(t *testing.T) {
 			t.Error("it was never asked in time")
 		}
 		if at := n.Rep.Partitions.Head(0).HoldersChangedAt; at == 0 {
-			t.Error("a lost directory changed no owner")
+			t.Error("a lost directory changed no holder")
 		}
 		quiet(t, n, 0, 9)
 	})

@@ -41,7 +41,7 @@ func quiet(t *testing.T, n *core.Node, shards, missingShards int64) {
 	t.Helper()
 	st := n.Rep.Inspector.Stats()
 	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Missing != missingShards {
-		t.Errorf("%s: staged %d (%d bytes), shards %d, holes %d; want none staged, %d shards, %d holes",
+		t.Errorf("%s: staged %d (%d bytes), shards %d, missing shards %d; want none staged, %d shards, %d missing shards",
 			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Missing, shards, missingShards)
 	}
 }
@@ -80,7 +80,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		q := h.PrepareRequest(holder)
 		q.From = "n2"
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
-		want("from another node than its coordinator", err, replica.ErrNotGateway)
+		want("from another node than its gateway", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.PrepareRequest(holder)
 		q.From, q.Msg.Gateway = "n2", "n2"
@@ -88,7 +88,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		c.Must(err)
 		q.Prepare = meta.DecodePrepare(b)
 		_, err = n.Rep.Shards.Prepare(context.Background(), q)
-		want("under the id of another coordinator", err, replica.ErrNotGateway)
+		want("under the id of another gateway", err, replica.ErrNotGateway)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
 			"the shard of another share set": c.Begin("app", create("K", "v")).Shard(0, n.Rank(h.NS)),
@@ -166,7 +166,7 @@ func TestPrepareTwice(t *testing.T) {
 		q := h.PrepareRequest(0)
 		q.From = "n5"
 		if _, err := c.Nodes[0].Rep.Shards.Prepare(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
-			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
+			t.Errorf("a stage of another gateway under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
 		if err := h.TryPrepareAt(0); !errors.Is(err, replica.ErrPrepareMismatch) {
@@ -245,7 +245,7 @@ func TestDecisionMovesRows(t *testing.T) {
 		quiet(t, other, 0, 1)
 		missingShards, _, err := other.Rep.Shards.Missing(0, nil, 10)
 		if err != nil || len(missingShards) != 1 || missingShards[0].Set != h1.Set(0) || missingShards[0].Version != 1 || missingShards[0].State != state.ShardMissing {
-			t.Fatalf("holes %+v, %v", missingShards, err)
+			t.Fatalf("missing shards %+v, %v", missingShards, err)
 		}
 
 		h2 := c.Begin("app", update("K", "two"))

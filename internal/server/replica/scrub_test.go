@@ -61,7 +61,7 @@ func TestScrub(t *testing.T) {
 			}
 		}
 		if len(reasons) != 16 {
-			t.Errorf("%d holes, want 16: %v", len(reasons), reasons)
+			t.Errorf("%d missing shards, want 16: %v", len(reasons), reasons)
 		}
 		for ns := range strings.SplitSeq("a b c d", " ") {
 			want := map[string]state.ShardState{"GONE": state.ShardMissing, "FLIPPED": state.ShardDamaged, "SWAPPED": state.ShardDamaged, "OTHER": state.ShardDamaged}
@@ -75,7 +75,7 @@ func TestScrub(t *testing.T) {
 			}
 		}
 		if got := n.Rep.Inspector.Stats().Missing; got != 16 {
-			t.Errorf("%d holes counted", got)
+			t.Errorf("%d missing shards counted", got)
 		}
 	})
 }
@@ -172,7 +172,7 @@ func TestScrubBesideUpdates(t *testing.T) {
 			}
 		}
 		if got := n.Rep.Inspector.Stats().Missing; got != keys {
-			t.Errorf("%d holes, want %d", got, keys)
+			t.Errorf("%d missing shards, want %d", got, keys)
 		}
 	})
 }
@@ -193,7 +193,7 @@ func TestFetchFindsMissingShards(t *testing.T) {
 		})
 		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "GOOD"), Version: 1}))
 		if got := n.Rep.Inspector.Stats().Missing; got != 0 {
-			t.Errorf("%d holes of a good shard", got)
+			t.Errorf("%d missing shards of a good shard", got)
 		}
 		for range 3 {
 			for _, h := range []*core.ManualTxn{a, b, good} {
@@ -252,7 +252,7 @@ func TestFetchingAMissingShardAgain(t *testing.T) {
 		c.Must(errors.Join(err, busy.Abort()))
 		time.Sleep(time.Second)
 		if got := n.Rep.Inspector.Stats().Missing; got != 2 {
-			t.Errorf("%d holes", got)
+			t.Errorf("%d missing shards", got)
 		}
 	})
 }

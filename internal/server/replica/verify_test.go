@@ -77,7 +77,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n.Ready()
 		n.Rep.AwaitScrub()
 		if n.Rep.Inspector.Stats().Missing != 1 || n.Rep.Identity.ID() == old {
-			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Inspector.Stats().Missing, n.Rep.Identity.ID(), old)
+			t.Errorf("%d missing shards, want 1; store %s was %s", n.Rep.Inspector.Stats().Missing, n.Rep.Identity.ID(), old)
 		}
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {

@@ -163,7 +163,7 @@ func TestLateFill(t *testing.T) {
 				}
 				n.Applied(0, res.Position.Offset)
 				if st := n.Rep.Inspector.Stats(); st.Missing != 1 || st.Shards != 1 {
-					t.Errorf("%d shards, %d holes before", st.Shards, st.Missing)
+					t.Errorf("%d shards, %d missing shards before", st.Shards, st.Missing)
 				}
 				if d == 0 {
 					time.Sleep(4 * time.Second) // the connection is given up

@@ -158,7 +158,7 @@ func TestLateCommit(t *testing.T) {
 				}
 				for _, n := range c.Nodes {
 					if st := n.Rep.Inspector.Stats(); st.Shards != int64(3-times) || st.Missing != 0 {
-						t.Errorf("%s: %d shards, %d holes", n.ID, st.Shards, st.Missing)
+						t.Errorf("%s: %d shards, %d missing shards", n.ID, st.Shards, st.Missing)
 					}
 				}
 				if got := len(c.Commits(0)); got != 1+2 {

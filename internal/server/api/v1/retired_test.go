@@ -32,7 +32,7 @@ func TestRetiredTokenRoutesNameTheirReplacement(t *testing.T) {
 		}
 	}
 	if calls := v.Count(""); calls != 0 {
-		t.Errorf("%d calls reached the coordinator", calls)
+		t.Errorf("%d calls reached the gateway", calls)
 	}
 	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/tokens", reader, ""), 200)
 }
