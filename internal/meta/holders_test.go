@@ -70,7 +70,7 @@ func TestAHolderKeepsItsRank(t *testing.T) {
 		"an owner loses a rank":  {VoidRank, func(c *Config) { c.Holders[0][0] = "g" }},
 		"an owner has two":       {VoidMalformed, func(c *Config) { c.Holders[0][0] = "b" }},
 		"an owner gets another":  {VoidMalformed, func(c *Config) { c.NextHolders = cloneTable(c.Holders); c.NextHolders[0][0] = "b" }},
-		"an heir has two": {VoidMalformed, func(c *Config) {
+		"a learner has two": {VoidMalformed, func(c *Config) {
 			c.NextHolders = cloneTable(c.Holders)
 			c.NextHolders[0][0], c.NextHolders[0][1] = "g", "g"
 		}},

@@ -45,7 +45,7 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		"txid elsewhere":    {VoidPartition, func(_ *world, p *metapb.Prepare) { p.Txid[1] = 1 }},
 		"namespace":         {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.Namespace = "team//app" }},
 		"no namespace":      {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.Namespace = "" }},
-		"coordinator":       {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.Gateway = "N1" }},
+		"gateway":           {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.Gateway = "N1" }},
 		"caller too long":   {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.Caller = strings.Repeat("x", MaxCaller+1) }},
 		"request too long":  {VoidMalformed, func(_ *world, p *metapb.Prepare) { p.RequestId = strings.Repeat("x", MaxRequestID+1) }},
 		"idem key 128":      {"", func(_ *world, p *metapb.Prepare) { p.IdempotencyKey = strings.Repeat("x", 128) }},

@@ -118,7 +118,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 		},
 		"refused":    func(w *world, _ int) { w.run([]*metapb.Op{w.op(update, "A", ifv(1<<40))}) },
 		"void":       func(w *world, _ int) { w.do(nil) },
-		"BARRIER":       func(w *world, _ int) { w.do(&metapb.Barrier{}) },
+		"BARRIER":    func(w *world, _ int) { w.do(&metapb.Barrier{}) },
 		"JOIN":       func(w *world, i int) { w.do(w.join("n5", uint64(i+2), 105+i%2)) }, // it has not acknowledged
 		"checkpoint": func(w *world, _ int) { w.checkpoint(func(any) {}) },
 		"CONFIG": func(w *world, _ int) {

@@ -247,7 +247,7 @@ func TestALearnerBeginsWithACheckpoint(t *testing.T) {
 		learner.Start()
 		c.Eventually(time.Minute, func() error {
 			if !learner.Rep.Freshness.InSync() {
-				return errors.New("the heir is not whole")
+				return errors.New("the learner is not in sync")
 			}
 			return nil
 		})

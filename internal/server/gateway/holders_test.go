@@ -86,7 +86,7 @@ func changeIsNamed(t *testing.T, c *core.Cluster, applies bool) {
 	}
 }
 
-// Hole Z: two nodes have not read that a store was replaced, and one of them has the old one. A
+// Two nodes have not read that a store was replaced, and one of them has the old one. A
 // strict read would believe both. So nobody acknowledges a write behind the change before the one
 // that can still be told has read it.
 func TestNewStoreMustBeKnown(t *testing.T) {

@@ -146,7 +146,7 @@ func TestAmnesiacIsSilent(t *testing.T) {
 }
 
 // Answers under a replaced store id are dropped: the old process of a node that
-// is back elsewhere may lag for ever (the part of missing shard Z that is closed).
+// is back elsewhere may lag for ever.
 func TestReplacedStoreIsNotHeard(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")

@@ -207,7 +207,7 @@ func TestFetchFindsMissingShards(t *testing.T) {
 		c.Must(err)
 		c.Eventually(time.Second, func() error {
 			if st := n.Rep.Inspector.Stats(); st.Missing != 2 || st.Damaged != 1 {
-				return errors.New("not two holes, one of them damaged")
+				return errors.New("not two missing shards, one of them damaged")
 			}
 			return nil
 		})
@@ -279,7 +279,7 @@ func TestDoubtReadsFewRows(t *testing.T) {
 		}
 		c.Eventually(time.Second, func() error {
 			if got := n.Rep.Inspector.Stats().Missing; got != 1 {
-				return errors.New("no hole")
+				return errors.New("no missing shard")
 			}
 			return nil
 		})

@@ -171,7 +171,7 @@ func TestLateFill(t *testing.T) {
 				}
 				c.Eventually(10*time.Second, func() error {
 					if st := n.Rep.Inspector.Stats(); st.Missing != 0 || st.Shards != 2 {
-						return errors.New("the hole is there")
+						return errors.New("the shard is missing")
 					}
 					return nil
 				})
@@ -186,7 +186,7 @@ func TestLateFill(t *testing.T) {
 // A CONFIG comes between the acknowledgements and COMMIT, or while the gateway does not know it
 // yet. The write starts again by itself, and takes effect once.
 func TestConfigDuringAWrite(t *testing.T) {
-	for name, known := range map[string]bool{"before COMMIT": false, "only the coordinator is behind": true} {
+	for name, known := range map[string]bool{"before COMMIT": false, "only the gateway is behind": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 				warm(t, c, 0)
