@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"crypto/ed25519"
 	"encoding/hex"
 	"net"
 	"net/http"
@@ -28,12 +29,8 @@ func (s *Server) withDirect(ordinary http.Handler) http.Handler {
 	})
 }
 
-// sessionOf authenticates a request's credential: a token, or on a direct connection the name of one.
-func (c *Call) sessionOf(credential string) (*gateway.Session, error) {
-	key := direct.PeerKey(c.R.TLS)
-	if key == nil {
-		return c.sessionOfBearer(credential)
-	}
+// sessionOfDirect authenticates an end-to-end client, which only names its token. key is that of its connection.
+func (c *Call) sessionOfDirect(credential string, key ed25519.PublicKey) (*gateway.Session, error) {
 	if c.direct == nil {
 		minOffset, err := strconv.ParseInt(cmp.Or(c.Header(direct.HeaderMinOffset), "-1"), 10, 64)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
@@ -150,7 +151,15 @@ func (c *Call) Authenticate() (err error) {
 	return nil
 }
 
-// sessionOfBearer authenticates the token of an ordinary client. Authenticate gets here through sessionOf.
+// sessionOf authenticates a request's credential: a token, or on a direct connection the name of one.
+func (c *Call) sessionOf(credential string) (*gateway.Session, error) {
+	if key := direct.PeerKey(c.R.TLS); key != nil {
+		return c.sessionOfDirect(credential, key)
+	}
+	return c.sessionOfBearer(credential)
+}
+
+// sessionOfBearer authenticates the token of an ordinary client.
 func (c *Call) sessionOfBearer(token string) (*gateway.Session, error) {
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()
