@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -33,7 +34,9 @@ func (r *Repairer) loop() {
 		began := time.Now()
 		var found, repaired int
 		if r.shouldScan() {
-			found, repaired = r.scanAll()
+			if !hook.SkipRepairScan() {
+				found, repaired = r.scanAll()
+			}
 			stats := r.inspector.Stats()
 			if stats.Missing < fewest {
 				fewest, fewestSince = stats.Missing, time.Now()

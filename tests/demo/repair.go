@@ -11,28 +11,15 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/overlay"
-	"github.com/dsvault/dsv/tests/kit/programs"
 )
-
-// noBackgroundRepair takes the scan out of the repair loop. A node that has missed a write repairs the shard about a
-// second after its start, so only without that scan does a repair prove anything about reads.
-var noBackgroundRepair = overlay.Edit{File: "internal/repair/scan.go", Old: "found, made = r.scanAll()"}
 
 // unreadFor is how long the shard must stay missing before the read. The repair loop has several turns in that time.
 const unreadFor = 3 * time.Second
 
-// buildPaused builds the programs once more, with noBackgroundRepair.
+// buildPaused builds the programs once more, without background repair.
 func (d *demo) buildPaused(ctx context.Context) error {
-	root, err := programs.Root()
-	if err != nil {
-		return err
-	}
-	flag, err := overlay.Write(root, d.dir, []overlay.Edit{noBackgroundRepair})
-	if err != nil {
-		return err
-	}
 	d.pausedBin = filepath.Join(d.dir, "bin-paused")
-	return programs.Build(ctx, d.pausedBin, flag)
+	return overlay.BuildAttached(ctx, d.pausedBin, "tests/demo/noscan")
 }
 
 // shardLine tells who holds what of the newest version. It fails unless so many shards are good, and the rest missing.

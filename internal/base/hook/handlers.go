@@ -1,6 +1,7 @@
 package hook
 
 import (
+	"crypto/tls"
 	"os"
 
 	"github.com/dsvault/dsv"
@@ -24,10 +25,12 @@ type Handlers struct {
 	Override         func(l Limit, value int64) int64
 	WrapApplyTxn     func(tx any) any
 	WrapFsync        func(fsync func(*os.File) error) func(*os.File) error
+	WrapTLS          func(conf *tls.Config) *tls.Config
 	StoreLocationID  func(id string) string
 	DiskFull         func() bool
 	CloseOnFullDisk  bool
 	ShowNewestDigest bool
+	SkipRepairScan   bool
 }
 
 var handlers Handlers

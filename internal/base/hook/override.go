@@ -1,6 +1,9 @@
 package hook
 
-import "os"
+import (
+	"crypto/tls"
+	"os"
+)
 
 // Limit names a size or a duration that a test lowers, to save room or to reach a rare case sooner.
 type Limit int
@@ -38,6 +41,14 @@ func WrapFsync(fsync func(*os.File) error) func(*os.File) error {
 	return fsync
 }
 
+// WrapTLS returns conf, which serves the API or one end of a link between nodes, or a test's copy with a key log.
+func WrapTLS(conf *tls.Config) *tls.Config {
+	if Enabled && handlers.WrapTLS != nil {
+		return handlers.WrapTLS(conf)
+	}
+	return conf
+}
+
 // StoreLocationID returns id, which identifies the files of a store, or what a test has in its place.
 func StoreLocationID(id string) string {
 	if Enabled && handlers.StoreLocationID != nil {
@@ -51,6 +62,9 @@ func DiskFull() bool { return Enabled && handlers.DiskFull != nil && handlers.Di
 
 // CloseOnFullDisk reports whether a test wants Badger closed even on a full disk, because no process ends to stop it.
 func CloseOnFullDisk() bool { return Enabled && handlers.CloseOnFullDisk }
+
+// SkipRepairScan reports whether a test wants no repairs but those that reads ask for.
+func SkipRepairScan() bool { return Enabled && handlers.SkipRepairScan }
 
 // ShowNewestDigest reports whether a test wants the status to have the digest after the newest log record.
 func ShowNewestDigest() bool { return Enabled && handlers.ShowNewestDigest }

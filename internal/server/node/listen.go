@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/server/peer"
@@ -38,8 +39,8 @@ func (n *Node) startPeers(ctx context.Context) error {
 		Dial:     n.env.Dial,
 	}
 	if n.creds.id != nil {
-		pool.ServerTLS = n.creds.id.ServerTLS(n.members.authorize)
-		pool.ClientTLS = n.creds.peerTLS
+		pool.ServerTLS = hook.WrapTLS(n.creds.id.ServerTLS(n.members.authorize))
+		pool.ClientTLS = func(id dsv.NodeID) *tls.Config { return hook.WrapTLS(n.creds.peerTLS(id)) }
 		pool.PeerName = func(cs *tls.ConnectionState) (dsv.NodeID, error) {
 			id, err := identity.PeerID(cs)
 			return id.NodeID(), err
@@ -61,7 +62,7 @@ func (n *Node) startAPI() error {
 		return fmt.Errorf("api.listen: %w", err)
 	}
 	n.wg.Go(func() {
-		if err := n.api.Serve(listener, n.creds.apiTLS(n.cfg)); err != nil {
+		if err := n.api.Serve(listener, hook.WrapTLS(n.creds.apiTLS(n.cfg))); err != nil {
 			n.fail(fmt.Errorf("api: %w", err))
 		}
 	})

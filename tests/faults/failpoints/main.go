@@ -170,7 +170,7 @@ func build(ctx context.Context, bin string) error {
 	if err != nil {
 		return err
 	}
-	return programs.Build(ctx, bin, changed, "-tags=grpcnotrace,hooks", "-ldflags=-s") // The first tag is that of tools/goflags.sh.
+	return programs.Build(ctx, bin, changed, overlay.HookTags, "-ldflags=-s")
 }
 
 // work plays cases on one cluster until none is left or one fails.

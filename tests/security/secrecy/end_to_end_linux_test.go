@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/inspect"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
+	"github.com/dsvault/dsv/tests/security/secrecy/keylog"
 )
 
 // watched is k-1. The test looks into so many nodes, from the first one on.
@@ -86,7 +87,7 @@ func startWatched(t *testing.T) *house {
 		}
 		listens := fmt.Sprint("127.0.0.1:", ports[i])
 		c.Node(i).Setenv("DSV_API_LISTEN", listens)
-		c.Node(i).Setenv(keyLogVariable, h.keyLogOf(i))
+		c.Node(i).Setenv(keylog.Variable, h.keyLogOf(i))
 		c.Node(i).Setenv("GOGC", "off")
 		return h.taps.front(string(c.NodeID(i))+" API", strings.TrimPrefix(c.Endpoint(i), "https://"), listens)
 	}

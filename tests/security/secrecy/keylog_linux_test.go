@@ -13,54 +13,12 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/kit/overlay"
-	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-// keyLogVariable names the file to which a node with keyLogEdits writes the secrets of its TLS connections.
-const keyLogVariable = "SECRECY_KEY_LOG"
-
-const listenFile = "internal/server/node/listen.go"
-
-// keyLogEdits give a key log to the API port and to both ends of the links between nodes.
-var keyLogEdits = []overlay.Edit{
-	{File: listenFile, Old: "n.creds.apiTLS(n.cfg)", New: "logKeys(n.creds.apiTLS(n.cfg))"},
-	{File: listenFile, Old: "pool.ClientTLS = n.creds.peerTLS", New: `
-		pool.ServerTLS = logKeys(pool.ServerTLS)
-		pool.ClientTLS = func(id dsv.NodeID) *tls.Config { return logKeys(n.creds.peerTLS(id)) }`},
-	{File: listenFile, Old: "\"\n)\n", New: `"
-		system "os"
-	)
-
-	var keyLog, _ = system.Create(system.Getenv("` + keyLogVariable + `"))
-
-	func logKeys(conf *tls.Config) *tls.Config {
-		if conf == nil || keyLog == nil {
-			return conf
-		}
-		conf = conf.Clone()
-		conf.KeyLogWriter = keyLog
-		if choose := conf.GetConfigForClient; choose != nil {
-			conf.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-				chosen, err := choose(hello)
-				return logKeys(chosen), err
-			}
-		}
-		return conf
-	}
-	`},
-}
-
-func TestKeyLogEditsApply(t *testing.T) {
-	if _, err := overlay.Apply(must[string](t)(programs.Root()), keyLogEdits); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// buildWithKeyLog returns a folder with the programs, built with keyLogEdits.
+// buildWithKeyLog returns a folder with the programs, built with package keylog.
 func buildWithKeyLog(t *testing.T) string {
 	bin := t.TempDir()
-	flag := must[string](t)(overlay.Write(must[string](t)(programs.Root()), t.TempDir(), keyLogEdits))
-	if err := programs.Build(t.Context(), bin, flag); err != nil {
+	if err := overlay.BuildAttached(t.Context(), bin, "tests/security/secrecy/keylog"); err != nil {
 		t.Fatal(err)
 	}
 	return bin
