@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 // TestTypedFileCommandsAsk covers the questions before a file replaces values, or is trusted.
@@ -46,7 +47,7 @@ func TestTypedFileCommandsAsk(t *testing.T) {
 			t.Fatal(err)
 		}
 		control, _, cmd := onTerminal(t, env, step.command+" "+file)
-		readUntil(t, control, step.question)
+		pty.ReadUntil(t, control, step.question)
 		if step.meanwhile != "" {
 			if _, _, other := onTerminal(t, env, step.meanwhile); other.Wait() != nil {
 				t.Fatalf("%s has failed", step.meanwhile)
@@ -55,7 +56,7 @@ func TestTypedFileCommandsAsk(t *testing.T) {
 		if _, err := control.WriteString(step.answer); err != nil {
 			t.Fatal(err)
 		}
-		readUntil(t, control, step.says)
+		pty.ReadUntil(t, control, step.says)
 		if err := cmd.Wait(); cmd.ProcessState.ExitCode() != step.code {
 			t.Fatalf("%+v: %v", step, err)
 		}

@@ -73,12 +73,12 @@ func TestTypedCommandsAsk(t *testing.T) {
 	} {
 		control, _, cmd := onTerminal(t, env, step.command)
 		if step.answer != "" {
-			readUntil(t, control, "to go on: ")
+			pty.ReadUntil(t, control, "to go on: ")
 			if _, err := control.WriteString(step.answer); err != nil {
 				t.Fatal(err)
 			}
 		}
-		readUntil(t, control, step.says)
+		pty.ReadUntil(t, control, step.says)
 		if err := cmd.Wait(); (err != nil) != (step.answer == "no\n") {
 			t.Fatalf("%s: %v", step.command, err)
 		}
@@ -91,7 +91,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"secret put m:K --field f", "m:K", "value\n"},
 	} {
 		control, _, cmd := onTerminal(t, env, step.command)
-		readUntil(t, control, step.question)
+		pty.ReadUntil(t, control, step.question)
 		_, _, meanwhile := onTerminal(t, env, "secret generate m:K --field f --update")
 		if err := meanwhile.Wait(); err != nil {
 			t.Fatal(err)
@@ -113,7 +113,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 	if err := script.Start(); err != nil {
 		t.Fatal(err)
 	}
-	readUntil(t, control, "exit 0")
+	pty.ReadUntil(t, control, "exit 0")
 	if err := script.Wait(); err != nil {
 		t.Error(err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kit/need"
+	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
 func TestARestartedShellKeepsTheTerminal(t *testing.T) {
@@ -33,9 +34,9 @@ func TestARestartedShellKeepsTheTerminal(t *testing.T) {
 	shell("dsvctl token create --name shell --prefix dev --verb read,list,watch --out " + token)
 	shell("echo one | dsvctl secret put VAL -")
 	control, _, cmd := onTerminal(t, env, "run --token-file "+token+" --watch --grace 100ms -- bash --norc -i")
-	readUntil(t, control, "<one>")
+	pty.ReadUntil(t, control, "<one>")
 	shell("echo two | dsvctl secret put VAL -")
-	readUntil(t, control, "<two>")
+	pty.ReadUntil(t, control, "<two>")
 	if _, err := control.WriteString("exit 42\r"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -52,7 +51,7 @@ func TestKeysAtAPrompt(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%q at %s", c.key, c.command), func(t *testing.T) {
 			control, tty, cmd := onTerminal(t, env, c.command)
-			readUntil(t, control, c.prompt)
+			pty.ReadUntil(t, control, c.prompt)
 			if _, err := control.WriteString(c.key); err != nil {
 				t.Fatal(err)
 			}
@@ -69,7 +68,7 @@ func TestKeysAtAPrompt(t *testing.T) {
 			if unread, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCINQ); err != nil || unread > 0 {
 				t.Errorf("the shell gets %d bytes of what was typed: %v", unread, err)
 			}
-			readUntil(t, control, c.says)
+			pty.ReadUntil(t, control, c.says)
 		})
 	}
 }
@@ -77,12 +76,12 @@ func TestKeysAtAPrompt(t *testing.T) {
 // A prompt has the terminal mark pastes, and turns that off again.
 func TestAPromptHasPastesMarked(t *testing.T) {
 	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=dsv.x"), "secret create -n a K")
-	readUntil(t, control, "\x1b[?2004h")
+	pty.ReadUntil(t, control, "\x1b[?2004h")
 	if _, err := control.WriteString("\x1b[200~one\rtwo\x1b[201~"); err != nil {
 		t.Fatal(err)
 	}
-	readUntil(t, control, "\x1b[?2004l")
-	readUntil(t, control, "more than one line")
+	pty.ReadUntil(t, control, "\x1b[?2004l")
+	pty.ReadUntil(t, control, "more than one line")
 }
 
 // TestSavedWhileAPromptWaits: what an editor saved meanwhile is not replaced.
@@ -98,12 +97,12 @@ func TestSavedWhileAPromptWaits(t *testing.T) {
 	}
 	save("X=enc(PW)\n")
 	control, _, _ := onTerminal(t, env, "env encrypt --in-place -n a "+file)
-	readUntil(t, control, "(not shown): ")
+	pty.ReadUntil(t, control, "(not shown): ")
 	save("X=enc(PW)\nY=1\n")
 	if _, err := control.WriteString("hunter2\r"); err != nil {
 		t.Fatal(err)
 	}
-	readUntil(t, control, "was changed meanwhile: nothing was stored")
+	pty.ReadUntil(t, control, "was changed meanwhile: nothing was stored")
 	if got, err := os.ReadFile(file); string(got) != "X=enc(PW)\nY=1\n" {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -134,7 +133,7 @@ func TestCtrlCWhileWaiting(t *testing.T) {
 		says    string
 	}{
 		{"secret get -n a K --addr 127.0.0.1:1", func(t *testing.T, control *os.File) {
-			readUntil(t, control, "trying again; Ctrl-C ends it")
+			pty.ReadUntil(t, control, "trying again; Ctrl-C ends it")
 		}, "^C"},
 		{"secret put -n a K @" + pipe, func(t *testing.T, _ *os.File) {
 			w, err := os.OpenFile(pipe, os.O_WRONLY, 0) // waits for the reader
@@ -162,7 +161,7 @@ func TestCtrlCWhileWaiting(t *testing.T) {
 			if after, err := unix.IoctlGetTermios(int(tty.Fd()), unix.TCGETS); err != nil || *after != *before {
 				t.Errorf("the terminal is not as it was: %v", err)
 			}
-			readUntil(t, control, c.says)
+			pty.ReadUntil(t, control, c.says)
 		})
 	}
 }
@@ -183,11 +182,11 @@ func TestRunIsTheProgram(t *testing.T) {
 		}
 	}
 	control, _, cmd := onTerminal(t, env, "run --env-file "+dir+"/.env -- "+dir+"/program")
-	readUntil(t, control, fmt.Sprintf("hello from %d", cmd.Process.Pid))
+	pty.ReadUntil(t, control, fmt.Sprintf("hello from %d", cmd.Process.Pid))
 	if _, err := control.WriteString("\x03"); err != nil {
 		t.Fatal(err)
 	}
-	readUntil(t, control, "caught")
+	pty.ReadUntil(t, control, "caught")
 	_ = cmd.Wait()
 	if got := cmd.ProcessState.ExitCode(); got != 42 {
 		t.Errorf("exit code %d", got)
@@ -207,18 +206,4 @@ func onTerminal(t *testing.T, env []string, command string) (control, tty *os.Fi
 	stuck := time.AfterFunc(long.Timeout, func() { _ = cmd.Process.Kill() })
 	t.Cleanup(func() { stuck.Stop() })
 	return control, tty, cmd
-}
-
-// readUntil reads what the command writes, up to text.
-func readUntil(t *testing.T, control *os.File, text string) {
-	t.Helper()
-	if err := control.SetReadDeadline(time.Now().Add(long.Timeout)); err != nil {
-		t.Fatal(err)
-	}
-	var seen []byte
-	for b := make([]byte, 1); !bytes.Contains(seen, []byte(text)); seen = append(seen, b[0]) {
-		if _, err := control.Read(b); err != nil {
-			t.Fatalf("%q did not come, only %q: %v", text, seen, err)
-		}
-	}
 }

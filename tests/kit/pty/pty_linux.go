@@ -2,13 +2,16 @@
 package pty
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -42,4 +45,18 @@ func Open(t *testing.T) (control, tty *os.File) {
 	}
 	t.Cleanup(func() { _ = tty.Close() })
 	return control, tty
+}
+
+// ReadUntil reads from control up to the end of text. It fails the test if that text does not come.
+func ReadUntil(t *testing.T, control *os.File, text string) {
+	t.Helper()
+	if err := control.SetReadDeadline(time.Now().Add(long.Timeout)); err != nil {
+		t.Fatal(err)
+	}
+	var seen []byte
+	for b := make([]byte, 1); !bytes.Contains(seen, []byte(text)); seen = append(seen, b[0]) {
+		if _, err := control.Read(b); err != nil {
+			t.Fatalf("%q did not come, only %q: %v", text, seen, err)
+		}
+	}
 }

@@ -1,17 +1,14 @@
 package cmdutil
 
 import (
-	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )
 
@@ -35,7 +32,7 @@ func TestProgressIsABarAtATerminal(t *testing.T) {
 	storeSlowly(t, tty, time.Second)
 	fmt.Fprint(tty, "$")
 	for _, text := range []string{"25% |█", "stored 100 of 400, 3s left", "  \rwarning\r\n", "75% |█", "1s left", "  \r$"} {
-		readUntil(t, control, text)
+		pty.ReadUntil(t, control, text)
 	}
 }
 
@@ -51,7 +48,7 @@ func TestProgressOfPolledWorkFollowsAGrowingTotal(t *testing.T) {
 	})
 	fmt.Fprint(tty, "$")
 	for _, text := range []string{"repaired 100 of 400, 3s left", "100 of 500, 8s left", "5 of 10, 1s left", "  \r$"} {
-		readUntil(t, control, text)
+		pty.ReadUntil(t, control, text)
 	}
 }
 
@@ -64,20 +61,6 @@ func TestProgressIsPlainLinesElsewhere(t *testing.T) {
 		storeSlowly(t, &printed, each)
 		if printed.String() != want {
 			t.Errorf("with %v for each piece, it says %q", each, &printed)
-		}
-	}
-}
-
-// readUntil reads what the terminal shows, up to text.
-func readUntil(t *testing.T, control *os.File, text string) {
-	t.Helper()
-	if err := control.SetReadDeadline(time.Now().Add(long.Timeout)); err != nil {
-		t.Fatal(err)
-	}
-	var seen []byte
-	for b := make([]byte, 1); !bytes.Contains(seen, []byte(text)); seen = append(seen, b[0]) {
-		if _, err := control.Read(b); err != nil {
-			t.Fatalf("%q did not come, only %q: %v", text, seen, err)
 		}
 	}
 }
