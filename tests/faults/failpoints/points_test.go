@@ -62,7 +62,7 @@ func TestWritePathsExist(t *testing.T) {
 }
 
 func TestWrappedFileCallsCompile(t *testing.T) {
-	list, err := product(root(t), nil)
+	list, err := product(programs.InRoot(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestWrappedFileCallsCompile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checker, err := overlay.NewChecker(root(t), "./cmd/...", wrappers)
+	checker, err := overlay.NewChecker(programs.InRoot(), "./cmd/...", wrappers)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func TestWrappedFileCallsCompile(t *testing.T) {
 
 // readProduct returns the source of all packages below internal/, without their tests.
 func readProduct(t *testing.T) string {
-	paths, err := goFiles(filepath.Join(root(t), "internal"))
+	paths, err := goFiles(programs.InRoot("internal"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,14 +97,6 @@ func readProduct(t *testing.T) string {
 		source.Write(text)
 	}
 	return source.String()
-}
-
-func root(t *testing.T) string {
-	dir, err := programs.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return dir
 }
 
 func TestSleepOutlastsATransactionTwice(t *testing.T) {
