@@ -147,12 +147,14 @@ func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 type Expiry struct {
 	Subject     string // "node n1", or "the authority"
 	At          time.Time
-	warnFrom    time.Time // when the warnings begin
-	afterExpiry string    // says what still works after the expiry
+	Life        time.Duration // for how long a CA of DSV has issued the certificate
+	warnFrom    time.Time     // when the warnings begin
+	afterExpiry string        // says what still works after the expiry
 }
 
 func expiryOf(c *x509.Certificate) Expiry {
-	e := Expiry{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
+	span := c.NotAfter.Sub(c.NotBefore)
+	e := Expiry{Subject: c.Subject.CommonName, At: c.NotAfter, Life: span - backdate, warnFrom: c.NotAfter.Add(-min(warnBefore, span/3))}
 	if id, err := certID(c); err == nil {
 		e.Subject, e.afterExpiry = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
 	} else if c.IsCA {

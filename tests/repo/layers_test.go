@@ -128,6 +128,7 @@ var owners = map[string][]string{
 	"github.com/minio/minio-go":                    {"internal/operator/backup"},
 	"github.com/minio/minio-go/v7/pkg/credentials": {"internal/operator/backup", "internal/base/awscreds"},
 	"github.com/twmb/franz-go":                     {"internal/commitlog"},
+	"github.com/ulikunitz/xz":                      {"internal/operator/deb"},
 	"go.etcd.io/etcd":                              {"internal/store/etcd"},
 	"go.opentelemetry.io/otel/exporters":           {"internal/server/tracing/otlp"},
 	"go.opentelemetry.io/otel/sdk":                 {"internal/server/tracing/otlp"},

@@ -7,10 +7,12 @@ set -eu
 umask 022
 root=$1
 version=$(tools/dist/version.sh debian)
+# By the level, dsvctl install tells whether a cluster can go back to this package.
+level=$(sed -n 's/^const Level = \([0-9]*\)$/\1/p' internal/meta/record.go)
 install -d "$root/DEBIAN"
 install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvctl"
 install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
 install -D -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
 install -m 0755 tools/dist/postinst "$root/DEBIAN/"
-sed "s/@VERSION@/$version/; s/@ARCH@/$3/" tools/dist/control >"$root/DEBIAN/control"
+sed "s/@VERSION@/$version/; s/@ARCH@/$3/; s/@LEVEL@/${level:?}/" tools/dist/control >"$root/DEBIAN/control"
 dpkg-deb --root-owner-group --build "$root" "$4"

@@ -42,8 +42,13 @@ func workstationProbes(cfg config.Config) []probe {
 
 // remote returns the report of another machine, and compares its clock on the way.
 func remote(ctx context.Context, ssh machine.SSH, host string) Report {
+	return reportOf(host, func() ([]byte, error) { return ssh.Dsvctl(ctx, host, nil, "doctor", "-o", "json") })
+}
+
+// reportOf reads the report that the doctor of a host prints.
+func reportOf(host string, run func() ([]byte, error)) Report {
 	sent := time.Now()
-	out, err := ssh.Dsvctl(ctx, host, nil, "doctor", "-o", "json")
+	out, err := run()
 	received := time.Now()
 	var reports []Report
 	if json.Unmarshal(out, &reports) != nil || len(reports) != 1 {

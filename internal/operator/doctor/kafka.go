@@ -19,7 +19,7 @@ const kafkaTime = 10 * time.Second
 
 // checkKafka logs in as the owner of cfg and id does, and checks the newest topics. It reads and writes no record.
 func checkKafka(ctx context.Context, cfg config.Config, id *identity.Identity) []Result {
-	brokers := lists.Map(cfg.Log.Brokers, func(address string) target { return target{name: "broker " + address, address: address} })
+	brokers := lists.Map(cfg.Log.Brokers, func(address string) target { return target{name: brokerPrefix + address, address: address} })
 	unreached := slices.DeleteFunc(checkTargets(ctx, brokers), func(r Result) bool { return r.State == OK })
 	if len(unreached) == len(brokers) {
 		return unreached

@@ -96,7 +96,7 @@ func (t target) explain(err error) Result {
 	failed, ok := errors.AsType[*net.OpError](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return Network.fail("%s refuses connections at %s", t.name, t.address).
+		return Network.fail("%s "+refusesConnections+" %s", t.name, t.address).
 			advise("Start it. If it runs, open that port in the firewall.")
 	case ok && failed.Op == "dial":
 		return Network.fail("%s cannot be reached at %s: %v", t.name, t.address, failed.Err).

@@ -92,9 +92,3 @@ func (s SSH) FormatBroker(ctx context.Context, host, kafkaID string) error {
 	_, err := s.run(ctx, host, nil, asRoot, brokerTool, "format", kafkaID, "--lost")
 	return err
 }
-
-// RestartBroker returns once the old process has ended and the new one has begun.
-func (s SSH) RestartBroker(ctx context.Context, host string) error {
-	_, err := s.run(ctx, host, nil, asRoot, "systemctl", "restart", Services[bundle.Broker].Unit)
-	return err
-}

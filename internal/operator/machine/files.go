@@ -112,6 +112,29 @@ func readInstalled(dir string, wanted bundle.Folder) (bundle.Folder, error) {
 	return installed, nil
 }
 
+// write carries out a change. A replaced file stays as NAME.old, whose age tells a survey that the process has yet to
+// restart. That leaves out private keys, and the certificates that a process reloads by itself.
+func (c *change) write(owner Owner) error {
+	for _, name := range c.replaced {
+		brokersCAs := c.role == bundle.Broker && name == bundle.CAFile
+		if bundle.IsCertificate(name) && !brokersCAs {
+			continue
+		}
+		if err := writeOwned(filepath.Join(c.dir, name+".old"), c.installed[name], owner); err != nil {
+			return err
+		}
+	}
+	// Unchanged files are written too, which corrects their owners and modes.
+	if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
+		return err
+	}
+	settings := settingsOf(c.role)
+	if c.files[settings] == nil || slices.Contains(c.kept, settings) {
+		return nil
+	}
+	return writeOwned(filepath.Join(c.dir, deliveredFile), []byte(sumOf(c.files[settings])), owner)
+}
+
 // writeFolder writes files into dir. oldKey is the TLS key there, if any. As with identity.WriteFiles, the key file
 // has both keys until the new certificate is in place, so that a process finds a matching pair at every moment.
 func writeFolder(dir string, files bundle.Folder, oldKey []byte, owner Owner) error {

@@ -150,28 +150,22 @@ func replaceWord(name string) string {
 
 // compare plans the change of one folder. It refuses the folder of another process.
 func compare(role bundle.Role, dir string, offered bundle.Folder, replace []string) (*change, error) {
-	id, err := identity.FromPEM(offered[bundle.CAFile], offered[bundle.CertFile], offered[bundle.KeyFile])
-	if err != nil {
-		return nil, refusal("the %s could not use the bundle's certificate: %v", role, err)
-	}
 	installed, err := readInstalled(dir, offered)
 	if err != nil {
 		return nil, err
 	}
-	present := idOf(parseCertificates(installed[bundle.CertFile]))
-	if present != (identity.ID{}) && present != id.ID() {
-		return nil, refusal("%s belongs to %s of cluster %s, and the bundle is for %s of cluster %s. "+
-			"To reuse this machine, stop that process, and move its folder and its data away",
-			dir, describe(present), present.Cluster, describe(id.ID()), id.ID().Cluster)
+	id, err := checkIdentity(role, dir, installed, offered)
+	if err != nil {
+		return nil, err
 	}
 
-	c := &change{role: role, who: describe(id.ID()), dir: dir, installed: installed, files: maps.Clone(offered)}
+	c := &change{role: role, who: describe(id), dir: dir, installed: installed, files: maps.Clone(offered)}
 	for _, name := range slices.Sorted(maps.Keys(installed)) {
 		switch {
 		case bytes.Equal(installed[name], offered[name]):
 		case slices.Contains(replace, ReplaceAll), slices.Contains(replace, replaceWord(name)):
 			c.replaced = append(c.replaced, name)
-		case name == bundle.PropertiesFile && bytes.Equal(installed[name], bytes.Replace(offered[name], []byte(bundle.FailoverSettings), nil, 1)):
+		case name == bundle.PropertiesFile && bytes.Equal(installed[name], earlierBrokerSettings(offered[name])):
 			c.slowFailover = true
 			c.files[name] = installed[name]
 		default:
@@ -180,6 +174,27 @@ func compare(role bundle.Role, dir string, offered bundle.Folder, replace []stri
 		}
 	}
 	return c, nil
+}
+
+// checkIdentity returns whom the offered certificate names. It refuses if the folder dir is that of another process.
+func checkIdentity(role bundle.Role, dir string, installed, offered bundle.Folder) (identity.ID, error) {
+	loaded, err := identity.FromPEM(offered[bundle.CAFile], offered[bundle.CertFile], offered[bundle.KeyFile])
+	if err != nil {
+		return identity.ID{}, refusal("the %s could not use the bundle's certificate: %v", role, err)
+	}
+	id := loaded.ID()
+	present := idOf(parseCertificates(installed[bundle.CertFile]))
+	if present != (identity.ID{}) && present != id {
+		return id, refusal("%s belongs to %s of cluster %s, and the bundle is for %s of cluster %s. "+
+			"To reuse this machine, stop that process, and move its folder and its data away",
+			dir, describe(present), present.Cluster, describe(id), id.Cluster)
+	}
+	return id, nil
+}
+
+// earlierBrokerSettings returns what release 0.4 wrote in the place of a broker's settings.
+func earlierBrokerSettings(current []byte) []byte {
+	return bytes.Replace(current, []byte(bundle.FailoverSettings), nil, 1)
 }
 
 // checkNode refuses a faulty configuration, and a data directory that would harm the node or the machine.
@@ -227,16 +242,7 @@ func (m *Machine) apply(ctx context.Context, c *change, manifest bundle.Manifest
 	if err := makePrivateFolder(c.dir, owner); err != nil {
 		return err
 	}
-	for _, name := range c.replaced {
-		if bundle.IsCertificate(name) {
-			continue
-		}
-		if err := writeOwned(filepath.Join(c.dir, name+".old"), c.installed[name], owner); err != nil {
-			return err
-		}
-	}
-	// Unchanged files are written too, which corrects their owners and modes.
-	if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
+	if err := c.write(owner); err != nil {
 		return err
 	}
 	m.Printf("%s has its files in %s", c.who, c.dir)

@@ -31,7 +31,7 @@ func (m *Machine) renew(ctx context.Context, b *bundle.Bundle) error {
 		if err != nil {
 			return err
 		}
-		if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
+		if err := c.write(owner); err != nil {
 			return err
 		}
 	}
@@ -101,7 +101,7 @@ func (m *Machine) renewalOwner(c *change) (Owner, error) {
 func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Manifest) error {
 	until := c.leaf().NotAfter.UTC().Format(time.DateOnly)
 	if c.role == bundle.Broker {
-		m.Printf("the broker has a certificate until %s. Kafka reads it at its start: restart one broker at a time, as docs/operate/brokers.md shows", until)
+		m.Printf("the broker has a certificate until %s for its next start", until)
 		return nil
 	}
 	listen, err := m.listenerOf(c.role, manifest)

@@ -18,7 +18,7 @@ import (
 
 const receivedBackup = "/srv/dsv/restore.dsvbackup"
 
-func sumOf(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
+func backupSum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 // newIdleFixture is a fixture on which no unit runs unless it is enabled. Its fstab has the mount points in unmounted.
 func newIdleFixture(t *testing.T, unmounted ...string) *fixture {
@@ -88,8 +88,8 @@ func TestInspectRecognizesEachStepOfTheRestore(t *testing.T) {
 	f.write("/srv/dsv/"+pendingBackup+"123", "of a killed transfer")
 	expect(Inspection{Installed: bundle.Roles})
 
-	must(t, f.ReceiveBackup(strings.NewReader("backup"), sumOf("backup")))
-	expect(Inspection{Installed: bundle.Roles, Backup: sumOf("backup")})
+	must(t, f.ReceiveBackup(strings.NewReader("backup"), backupSum("backup")))
+	expect(Inspection{Installed: bundle.Roles, Backup: backupSum("backup")})
 	if exists(f.Path("/srv/dsv", pendingBackup+"123")) {
 		t.Error("the killed transfer still takes room")
 	}
@@ -106,7 +106,7 @@ func TestOnlyAWholeBackupEntersAnEmptyDirectory(t *testing.T) {
 	refused := func(text string) {
 		t.Helper()
 		before := f.files()
-		if err := f.ReceiveBackup(strings.NewReader(text), sumOf("backup")); err == nil || !maps.Equal(before, f.files()) {
+		if err := f.ReceiveBackup(strings.NewReader(text), backupSum("backup")); err == nil || !maps.Equal(before, f.files()) {
 			t.Errorf("%q was not refused without a trace: %v", text, err)
 		}
 	}

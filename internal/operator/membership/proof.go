@@ -45,11 +45,15 @@ func ProveMember(ctx context.Context, scope dsv.SettingScope, member dsv.NodeID,
 // FirstClient returns a client with the directory's first token, which asks no node twice. It has those of Endpoints
 // that prove the member key which this directory has for them. The caller closes it.
 func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error) {
+	return ProvenClient(ctx, d, d.UncompromisedMembers(), d.Layout().Token())
+}
+
+// ProvenClient is FirstClient for some of the members, and for the token in a file.
+func ProvenClient(ctx context.Context, d *setup.Directory, members []config.Member, tokenFile string) (*client.Client, error) {
 	configs, known, err := d.KnownConfigs()
 	if err != nil {
 		return nil, err
 	}
-	members := d.UncompromisedMembers()
 	proven := make([]bool, len(members))
 	lists.Parallel(members, func(i int, m config.Member) {
 		key, _, _ := queryPeer(ctx, m.API) // A sealed node proves its key too, and then tells nothing.
@@ -64,7 +68,7 @@ func FirstClient(ctx context.Context, d *setup.Directory) (*client.Client, error
 	if len(endpoints) == 0 {
 		return nil, dsv.E(dsv.KindUnavailable, client.CodeUnreachable, "no node answers with the member key that "+d.Dir+" has for it")
 	}
-	return client.New(client.Config{Endpoints: endpoints, CAFile: d.Layout().CACert(), TokenFile: d.Layout().Token(), Once: true})
+	return client.New(client.Config{Endpoints: endpoints, CAFile: d.Layout().CACert(), TokenFile: tokenFile, Once: true})
 }
 
 // queryPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an

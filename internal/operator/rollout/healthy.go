@@ -12,13 +12,13 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// AwaitHealthy asks the nodes with the directory's first token until the cluster is healthy, and says how to reach it.
-func AwaitHealthy(ctx context.Context, r *setup.Directory, printf func(format string, a ...any)) error {
+// AwaitHealthy asks the nodes with the token in tokenFile until the cluster is healthy, and says how to reach it.
+func AwaitHealthy(ctx context.Context, r *setup.Directory, tokenFile string, printf func(format string, a ...any)) error {
 	files := setup.Layout{Dir: r.Dir}
 	var reason error
 	for {
 		var status dsv.Status
-		c, err := membership.FirstClient(ctx, r)
+		c, err := membership.ProvenClient(ctx, r, r.UncompromisedMembers(), tokenFile)
 		if err == nil {
 			status, err = c.Status(ctx)
 			c.Close()
@@ -28,7 +28,7 @@ func AwaitHealthy(ctx context.Context, r *setup.Directory, printf func(format st
 			return err
 		case err == nil && status.State == dsv.Healthy:
 			printf("The cluster is HEALTHY. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s",
-				setup.ShellWord(strings.Join(r.Endpoints(), ",")), setup.ShellWord(files.CACert()), setup.ShellWord(files.Token()))
+				setup.ShellWord(strings.Join(r.Endpoints(), ",")), setup.ShellWord(files.CACert()), setup.ShellWord(tokenFile))
 			return nil
 		case err == nil:
 			reason = fmt.Errorf("it is %s", strings.ToUpper(status.State))

@@ -1,4 +1,5 @@
-// Package rollout orders the steps of `dsvctl install --dir` for brokers of the package dsv-kafka.
+// Package rollout orders the steps of `dsvctl install --dir`. A Rollout sets up and restarts the brokers of the package
+// dsv-kafka, and an Update also installs packages and restarts nodes and keepers.
 //
 // Each broker is a KRaft voter. One that comes back empty has forgotten what it acknowledged, and would vote for a
 // broker that lacks it too. So a disk is formatted in two cases only: no broker has any data, or the other brokers
@@ -8,12 +9,14 @@ package rollout
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -28,7 +31,8 @@ const repairTime = time.Minute
 type Machines interface {
 	BrokerDisk(ctx context.Context, host string) (machine.Disk, error)
 	FormatBroker(ctx context.Context, host, kafkaID string) error
-	RestartBroker(ctx context.Context, host string) error
+	Survey(ctx context.Context, host string) (machine.State, error)
+	Restart(ctx context.Context, host string, role bundle.Role) error
 }
 
 // Kafka reaches the running brokers. setup.OwnKafka implements it.
@@ -44,6 +48,8 @@ type Kafka interface {
 type Broker struct {
 	ID   int32
 	Host string
+	// Address is where the broker serves clients.
+	Address string
 	// Compromised keeps the machine from being asked or installed.
 	Compromised bool
 }
@@ -57,6 +63,8 @@ type Rollout struct {
 	// Deliver installs the bundles of hosts. With start, it starts their keepers, their formatted brokers, and their
 	// nodes if the log exists.
 	Deliver func(ctx context.Context, hosts []string, start bool) error
+	// Shown returns the certificates that the server at an address shows.
+	Shown func(ctx context.Context, address string) ([]*x509.Certificate, error)
 	// AwaitHealthy waits until the nodes call the cluster healthy.
 	AwaitHealthy func(ctx context.Context) error
 	Timeout      time.Duration
@@ -201,27 +209,6 @@ func (r *Rollout) bringUp(ctx context.Context, empty disks, hosts []string) erro
 	return r.within(ctx, r.Kafka.AllowNodes)
 }
 
-// Restart installs hosts, and restarts their brokers, each while all brokers are in sync.
-func (r *Rollout) Restart(ctx context.Context, hosts []string) error {
-	named, err := r.survey(ctx).named(hosts)
-	if err != nil {
-		return err
-	}
-	if err := r.Deliver(ctx, hosts, true); err != nil {
-		return err
-	}
-	for _, host := range named.hosts() {
-		if err := r.awaitAll(ctx); err != nil {
-			return err
-		}
-		if err := r.Machines.RestartBroker(ctx, host); err != nil {
-			return unfinished("the broker on %s was not restarted: %v", host, err)
-		}
-		r.Printf("%s: restarted the broker", host)
-	}
-	return r.awaitAll(ctx)
-}
-
 func (r *Rollout) awaitAll(ctx context.Context) error {
 	r.Printf("waiting for the brokers, for up to %s", r.Timeout)
 	if err := r.awaitInSync(ctx); err != nil {
@@ -245,9 +232,9 @@ func union(a, b []string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
 }
 
-// refusal is an error that comes before any change.
+// refusal is refuse for a matter of the brokers.
 func refusal(format string, a ...any) error {
-	return dsv.E(dsv.KindConflict, dsv.CodeExists, "nothing was changed: "+fmt.Sprintf(format, a...)+": see docs/operate/brokers.md")
+	return refuse(format+": see docs/operate/brokers.md", a...)
 }
 
 // unfinished is an error after which the same command goes on.

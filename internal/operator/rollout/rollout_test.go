@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -38,6 +40,7 @@ func newSite(stage setup.Stage, states string) *site {
 
 func (s *site) rollout() *Rollout {
 	r := &Rollout{Stage: s.stage, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: DefaultTimeout, Printf: func(string, ...any) {}}
+	r.Shown = func(context.Context, string) ([]*x509.Certificate, error) { return nil, errors.New("no route") }
 	r.AwaitHealthy = func(context.Context) error { return s.step("healthy") }
 	for i, host := range s.hosts {
 		r.Brokers = append(r.Brokers, Broker{ID: int32(i + 1), Host: host})
@@ -79,9 +82,16 @@ func (s *site) FormatBroker(_ context.Context, host, _ string) error {
 	return s.step("format " + host)
 }
 
-func (s *site) RestartBroker(_ context.Context, host string) error { return s.step("restart " + host) }
-func (s *site) ID() string                                         { return "id" }
-func (s *site) AllowNodes(context.Context) error                   { return s.step("allow") }
+func (s *site) Restart(_ context.Context, host string, _ bundle.Role) error {
+	return s.step("restart " + host)
+}
+
+func (s *site) Survey(context.Context, string) (machine.State, error) {
+	return machine.State{}, errors.New("no route")
+}
+
+func (s *site) ID() string                       { return "id" }
+func (s *site) AllowNodes(context.Context) error { return s.step("allow") }
 
 func (s *site) CorrectTopics(context.Context) error {
 	if s.lagging {

@@ -5,19 +5,30 @@ is_unformatted() { on "$1" 'test ! -e /var/lib/kafka/meta.properties'; }
 broker_runs() { for host in "${brokers[@]}"; do on "$host" 'systemctl show -p InvocationID dsv-kafka'; done; }
 
 install_cluster() {
-	follow install/README.md '1. Install the packages'
-	follow install/README.md '2. Create the cluster'
+	follow install/README.md 'Install a production cluster' >/dev/null
+	follow install/README.md '1. Create the cluster'
+
+	# The doctor's checks come before any change.
+	on vault4 'cp /etc/hosts hosts; sed -i "s/^.* vault4$/127.0.1.1 vault4/" /etc/hosts'
+	on vault3 'systemd-run --quiet --unit squatter systemd-socket-activate --listen 9094 true'
+	refused 'vault4 resolves to' follow install/README.md '2. Install and start it'
+	grep 'another program listens on port 9094' refusal
+	on vault1 'test ! -e /usr/bin/dsvctl -a ! -e /etc/dsv -a ! -e /var/cache/dsv-install'
+	on vault4 'cp hosts /etc/hosts'
+	on vault3 'systemctl stop squatter'
+
 	on vault2 'mkdir -p /srv/disk/lost+found /var/lib/kafka; echo "/srv/disk /var/lib/kafka none bind" >/etc/fstab'
-	refused 'nothing was changed: vault2' dsvctl install --dir prod
+	refused 'vault2: /var/lib/kafka is in /etc/fstab' follow install/README.md '2. Install and start it'
 	is_unformatted vault1
 	on vault2 'mount /var/lib/kafka'
 
 	cp -a prod stale
 	interrupt 'vault1: formatted' dsvctl install --dir prod
 	interrupt 'waiting for the brokers' dsvctl install --dir prod
-	follow install/README.md '3. Start it' | tee installed
+	follow install/README.md '2. Install and start it' | tee installed
 	grep -q 'The cluster is HEALTHY' installed
-	follow install/README.md '4. Use it'
+	grep -q 'into a safe of its own' installed
+	follow install/README.md '3. Use it'
 	install -D -m 0600 -t /media/safe prod/operator-1.key
 
 	local before
@@ -43,7 +54,6 @@ upgrade() {
 restart() {
 	local before
 	before=$(broker_runs)
-	dsvctl certs renew --dir prod --push >/dev/null
 	follow operate/brokers.md Restart
 	[ "$(broker_runs | grep -cvxF "$before")" = 3 ]
 	settle
@@ -86,8 +96,6 @@ lose_two_disks() {
 }
 
 move_broker() {
-	scp dsv-kafka.deb vault4:
-	on vault4 'apt-get install -y ./dsv-kafka.deb'
 	follow operate/brokers.md 'Replace a machine'
 	# Writes now need the new machine.
 	on vault1 'systemctl stop dsv-kafka'

@@ -60,16 +60,32 @@ mount_root() {
 
 boot() { power_on "$1" "--network-namespace-path=/run/netns/$1"; }
 
-# make_workstation STEPS gives it the two packages, the manual, the programs of the tests, and the file with the steps.
+# make_workstation STEPS... gives it the two packages, the manual, the programs of the tests, and the files with the steps.
 make_workstation() {
 	add_machine workstation 9
 	DPKG_DEB_COMPRESSOR_TYPE=none tools/dist/deb.sh "$work/deb" bin "$(dpkg --print-architecture)" "$home/dsv.deb"
 	tools/dist/kafka/jars.sh "$work/jars"
 	tools/dist/kafka/deb.sh "$work/jars" "$work"
 	mv "$work"/dsv-kafka_*.deb "$home/dsv-kafka.deb"
-	go build -o "$home/" ./tests/deploy/systemd/load ./tests/deploy/systemd/meddle
+	go build -o "$home/" ./tests/deploy/systemd/{load,meddle,requests}
 	cp -r tests/deploy/systemd/workstation.sh tests/kit/within.sh docs "$home"
-	cp "$1" "$home/steps.sh"
+	cat "$@" >"$home/steps.sh"
+}
+
+# add_previous_release gives the workstation the two packages of the newest release, in the folder previous.
+add_previous_release() {
+	local source=$PWD/.build/releases/packaged commit
+	commit=$(grep -o 'Level: .* commit: "[0-9a-f]*' tests/compat/release/release.go | tail -n 1 | cut -d '"' -f 2)
+	[ -d "$source" ] || git clone --quiet --shared --no-checkout . "$source"
+	git -C "$source" checkout --quiet "$commit"
+	mkdir "$home/previous"
+	(
+		cd "$source"
+		env -u GOFLAGS -u MAKEFLAGS make -s build
+		DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 tools/dist/deb.sh "$work/previous-deb" bin "$(dpkg --print-architecture)" "$home/previous/dsv.deb"
+		tools/dist/kafka/deb.sh "$work/jars" "$home/previous"
+	)
+	mv "$home"/previous/dsv-kafka_*.deb "$home/previous/dsv-kafka.deb"
 }
 
 # play STEP [ARGUMENT...] calls a function of the steps on the workstation.

@@ -2,7 +2,8 @@
 # Usage: worst_days.sh [DAY...]
 #
 # The default installation of site.sh lives through its worst days, under load and with the commands of the manual.
-# The days are functions of this file, and worst_days_steps.sh has what the operator does on them.
+# The days are functions of this file, and the files *_steps.sh have what the operator does on them.
+# If the first day is the upgrade, the cluster begins with the release before.
 #
 # Each machine writes to an ext4 of its own on a loop device, which a power cut shuts down. So it loses what it has
 # not synced. Three more machines, site1 to site3, keep the backups.
@@ -10,7 +11,7 @@ set -Eeuo pipefail
 cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
-days=${*:-power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
+days=${*:-upgrade rollback restarts renewal expiry power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
 sites=(site1 site2 site3)
 
 new_disk() {
@@ -58,6 +59,16 @@ power_cut() {
 	play recover_without "$@"
 	restore_power "$1"
 	play welcome_back
+}
+
+upgrade() { play upgrade; }
+restarts() { play change_settings; }
+renewal() { play renew; }
+expiry() { play let_certificates_expire; }
+
+rollback() {
+	play survive_bad_package
+	play roll_back
 }
 
 # A broker that is behind makes sure that Kafka waits for the missing one. Otherwise that depends on chance.
@@ -117,7 +128,8 @@ everything_lost() {
 
 make_system
 make_switch
-make_workstation tests/deploy/systemd/worst_days_steps.sh
+make_workstation tests/deploy/systemd/{routine,worst_days}_steps.sh
+add_previous_release
 for name in "${machines[@]}"; do
 	new_disk "$name"
 	add_machine "$name" "${name#vault}"
@@ -125,7 +137,12 @@ done
 for name in "${sites[@]}"; do add_machine "$name" "1${name#site}"; done
 for name in workstation "${machines[@]}" "${sites[@]}"; do boot "$name"; done
 
-play install_cluster
+if [[ $days == upgrade* ]]; then
+	play install_previous_release
+else
+	play install_cluster
+fi
+play follow_checklist
 play start_load
 play schedule_backups
 for day in $days; do

@@ -8,10 +8,13 @@ put_keys_away() {
 }
 
 install_cluster() {
-	follow install/README.md '1. Install the packages'
-	follow install/README.md '2. Create the cluster'
-	follow install/README.md '3. Start it'
-	follow install/README.md '4. Use it'
+	follow install/README.md 'Install a production cluster' >/dev/null
+	follow install/README.md '1. Create the cluster'
+	follow install/README.md '2. Install and start it'
+	follow install/README.md '3. Use it'
+}
+
+follow_checklist() {
 	put_keys_away
 	dsvctl token create leaked --prefix team --verb read --out leaked.token --admin-token-file admin.token
 }
@@ -210,7 +213,6 @@ begin_restore() {
 	mv prod/token old.token
 	rm -r prod
 	fetch_backups
-	follow install/README.md '1. Install the packages' >/dev/null 2>&1
 
 	on vault4 'mkdir -p /var/lib/dsv; echo precious >/var/lib/dsv/other'
 	refused 'vault4: the node' restore_by_the_page

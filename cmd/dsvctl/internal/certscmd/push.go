@@ -1,7 +1,9 @@
 package certscmd
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,14 +20,14 @@ func certsRenew(a *cmdutil.App) *cobra.Command {
 		Use:   "renew",
 		Short: "Give every process a new key and certificate",
 		Long: `Give every process and the operator a new key and certificate, in the cluster
-directory. With --push, also send them to the machines, as dsvctl certs push
-does. Running processes load the new files without a restart.`,
+directory. With --push, also put them to use, as dsvctl certs push does. That is
+the whole renewal, also after the old certificates have expired.`,
 		Example: "  dsvctl certs renew --dir prod --push",
 		Args:    cmdutil.Args(0, 0),
 	}
 	var life time.Duration
 	clusterdir.CertificateLifeFlag(c.Flags(), &life)
-	push := c.Flags().Bool("push", false, "send the certificates to the machines through SSH")
+	push := c.Flags().Bool("push", false, "send them through SSH, and restart the brokers of dsv-kafka")
 	ssh := deploy.SSHFlag(a, c)
 	return clusterdir.Command(a, c, func(r *setup.Directory, _ []string) error {
 		if err := r.Renew(life); err != nil {
@@ -45,11 +47,12 @@ func certsPush(a *cmdutil.App) *cobra.Command {
 		Short:   "Send the certificates to the machines, and wait until they are in use",
 		Example: "  dsvctl certs push --dir prod",
 		Long: `Send the certificates, their keys and ca.crt through SSH to each HOST, or else to
-all machines that run a node or a keeper. No other file changes, and no process
-restarts. It also works after the old certificates have expired.
+all machines. No other file changes. Nodes and keepers load them without a
+restart. Brokers of the package dsv-kafka that run with older ones are restarted,
+one at a time. It also works after the old certificates have expired.
 
-Exit codes: 0 every running node and keeper shows its new certificate; 6 some
-machines have failed; 7 all have.`,
+Exit codes: 0 every running process uses its new certificate; 6 some machines
+have failed; 7 all have, or a broker was not restarted.`,
 	}
 	ssh := deploy.SSHFlag(a, c)
 	return clusterdir.Command(a, c, func(r *setup.Directory, hosts []string) error {
@@ -57,17 +60,33 @@ machines have failed; 7 all have.`,
 	})
 }
 
-func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, hosts []string, ssh machine.SSH) error {
-	machines, err := deploy.ChooseMachines(a, r, hosts)
+func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, named []string, ssh machine.SSH) error {
+	machines, err := deploy.ChooseMachines(a, r, named)
 	if err != nil {
 		return err
 	}
+	steps, err := deploy.Site{App: a, SSH: ssh, Dir: r}.Rollout()
+	if err != nil {
+		return err
+	}
+	a.Waiting.Stop()
+	hosts := deploy.HostsOf(machines)
+	brokers := steps.PackagedBrokers(ctx)
+	if len(named) > 0 {
+		brokers = slices.DeleteFunc(brokers, func(host string) bool { return !slices.Contains(hosts, host) })
+	}
 	d := deploy.Delivery{SSH: ssh, Archive: r.Renewal, Retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
-	err = deploy.Deliver(ctx, a, d, machines)
-	for _, m := range r.Machines() {
-		if len(hosts) == 0 && !m.RunsDSV() && r.CompromiseMarkOf(m) == "" {
-			a.Note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", m.Host, d.Retry, setup.ShellWord(m.Host))
+	err = steps.ReloadBrokers(ctx, brokers, func() error {
+		return deploy.Deliver(ctx, a, d, deploy.MachinesAt(r, slices.Concat(hosts, brokers)))
+	})
+	for _, b := range steps.Brokers {
+		switch {
+		case b.Compromised || slices.Contains(brokers, b.Host):
+		case slices.Contains(hosts, b.Host):
+			a.Note("%s lacks the package dsv-kafka, so restart its broker yourself, while the others are in sync.", b.Host)
+		case len(named) == 0:
+			a.Note("%s runs only a broker, and was left out. Give it the folder broker, or run: %s %s", b.Host, d.Retry, setup.ShellWord(b.Host))
 		}
 	}
-	return err
+	return cmp.Or(ctx.Err(), err)
 }

@@ -75,7 +75,7 @@ type Delivery struct {
 	Archive func(setup.Machine) ([]byte, error)
 	Flags   []string // of `dsvctl install`
 	Retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
-	Quiet   bool     // hides what the machines print, but not their errors
+	Quiet   bool     // hides what the machines print, but not their warnings and errors
 }
 
 // advice says how to go on after some hosts have failed.
@@ -89,6 +89,17 @@ func (d Delivery) advice(failed []string) string {
 		retry = append(retry, "--ssh", setup.ShellWord(string(d.SSH)))
 	}
 	return "run: " + strings.Join(append(retry, failed...), " ")
+}
+
+// send has one host install an archive, and returns the lines to show of what it has printed.
+func (d Delivery) send(ctx context.Context, host string, archive []byte) (printed string, _ error) {
+	out, err := d.SSH.Dsvctl(ctx, host, archive, slices.Concat([]string{"install", "-"}, d.Flags)...)
+	for line := range strings.Lines(string(out)) {
+		if !d.Quiet || strings.HasPrefix(line, "WARNING") {
+			printed += fmt.Sprintf("%s: %s\n", host, output.Sanitize(strings.TrimSpace(line)))
+		}
+	}
+	return printed, err
 }
 
 // Deliver sends to all machines at once, and continues if some fail. It sends nothing unless each has an archive.
@@ -107,15 +118,10 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 	var mu sync.Mutex
 	var failed []string
 	lists.Parallel(machines, func(i int, m setup.Machine) {
-		out, err := d.SSH.Dsvctl(ctx, m.Host, archives[i], slices.Concat([]string{"install", "-"}, d.Flags)...)
+		printed, err := d.send(ctx, m.Host, archives[i])
 		mu.Lock()
 		defer mu.Unlock()
-		if d.Quiet {
-			out = nil
-		}
-		for line := range strings.Lines(string(out)) {
-			fmt.Fprintf(a.Steps(), "%s: %s\n", m.Host, output.Sanitize(strings.TrimSpace(line)))
-		}
+		fmt.Fprint(a.Steps(), printed)
 		if err != nil {
 			a.Note("%s: FAILED: %v", m.Host, err)
 			failed = append(failed, setup.ShellWord(m.Host))

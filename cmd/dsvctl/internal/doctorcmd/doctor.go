@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -89,41 +88,13 @@ func checkMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Re
 	return []doctor.Report{report}, err
 }
 
-// diagnosis is a result with all machines that have it, so that one cause is reported once.
-type diagnosis struct {
-	doctor.Result
-	machines []string
-}
-
-func diagnoses(reports []doctor.Report, state doctor.State) []diagnosis {
-	var all []diagnosis
-	for _, report := range reports {
-		for _, result := range report.Results {
-			if result.State != state {
-				continue
-			}
-			i := slices.IndexFunc(all, func(d diagnosis) bool { return d.Result == result })
-			if i < 0 {
-				i = len(all)
-				all = append(all, diagnosis{Result: result})
-			}
-			all[i].machines = append(all[i].machines, report.Machine)
-		}
-	}
-	return all
-}
-
 func printReports(a *cmdutil.App, reports []doctor.Report, verbose bool) error {
-	failures := diagnoses(reports, doctor.Failed)
-	warnings := diagnoses(reports, doctor.Warning)
+	failures := doctor.Diagnoses(reports, doctor.Failed)
+	warnings := doctor.Diagnoses(reports, doctor.Warning)
 	err := a.Print(reports, func(w io.Writer) {
 		for _, d := range slices.Concat(failures, warnings) {
-			output.Row(w, fmt.Sprintf("%s %s: %s", strings.ToUpper(string(d.State)), d.Check, d.Detail))
-			if len(reports) > 1 {
-				output.Row(w, "  seen on "+strings.Join(d.machines, ", "))
-			}
-			if d.Advice != "" {
-				output.Row(w, "  "+d.Advice)
+			for _, line := range d.Lines(len(reports) > 1) {
+				output.Row(w, line)
 			}
 		}
 		for i, report := range reports {

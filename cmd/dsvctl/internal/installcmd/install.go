@@ -20,24 +20,27 @@ import (
 // New returns the command dsvctl install.
 func New(a *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "install (BUNDLE | --dir DIR [HOST…])",
-		Short: "Install a machine's bundle: users, folders and units; then start its services",
-		Long: `Install a bundle of dsvctl init on this machine, as root. BUNDLE may be - for
-standard input. With --dir, do that through SSH on each HOST, or else on all
-machines that run a node or a keeper.
+		Use:   "install (--dir DIR [HOST…] [--package FILE…] | BUNDLE)",
+		Short: "Install, upgrade or restart the machines of a cluster",
+		Long: `Bring each HOST, or else all machines, to the state of the cluster directory,
+through SSH. For a new cluster whose brokers have the package dsv-kafka, this
+also sets up Kafka, creates the first tokens, and waits until all is healthy.
 
-If the brokers of a new cluster have the package dsv-kafka, --dir without a HOST
-also formats and starts them, creates the log and the first tokens, and waits
-until the cluster is healthy. Each wait lasts up to --timeout, here 5m. Later it
-repairs their ACLs and the settings of the topics, but formats or restarts a
-broker only if asked: see docs/operate/brokers.md.
+With --package, the machines also get those Debian packages, newer or older. The
+command first checks the machines as dsvctl doctor does. It then restarts each
+process whose program or files have changed, one at a time and only while the
+cluster can do without it, and renews certificates that are past half their
+life. --restart restarts the other processes too. Each wait lasts up to
+--timeout, here 5m. The command stops at the first fault, and is safe to repeat.
 
-It is safe to repeat. If an installed file differs from the bundle's, it changes
-nothing until --replace says which files to take. See docs/install/bundles.md.
+Without these two flags, it restarts nothing. It refuses to replace a file that
+may be newer on the machine, until --replace names it. Without --dir, it installs
+one BUNDLE on this machine, as root. See docs/install/bundles.md.
 
 Exit codes with --dir: 0 success; 5 a step is unsafe, and was refused; 6 some
-machines have failed; 7 all have, or the brokers are not ready.`,
-		Example: `  dsvctl install --dir prod
+machines have failed; 7 all have, or a step has stopped the command.`,
+		Example: `  dsvctl install --dir prod --package dsv.deb dsv-kafka.deb
+  dsvctl install --dir prod --restart --dry-run
   dsvctl install --dir prod --replace people.pub
   dsvctl install --dir prod --format-broker vault2
   dsvctl install vault1.example.com.tar`,
@@ -49,14 +52,18 @@ machines have failed; 7 all have, or the brokers are not ready.`,
 	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")
 	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, if Kafka can lose no record by that")
 	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
+	c.Flags().BoolVar(&o.restart, "restart", false, "restart every node, keeper and broker in turn, also if nothing has changed")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the plan of --package or --restart")
+	packages := deploy.PackageFlag(c)
 	ssh := deploy.SSHFlag(a, c)
 	c.RunE = func(cmd *cobra.Command, list []string) error {
+		o.packageFiles, list = packages(list)
 		for _, name := range o.Replace {
 			if !bundle.ValidName(name) || bundle.IsCertificate(name) {
 				return cmdutil.Usage(fmt.Sprintf("--replace cannot take %q: write a name like dsv.yaml, or certificates, all or none", name))
 			}
 		}
-		if err := o.checkBrokerFlags(list); err != nil {
+		if err := cmp.Or(o.checkBrokerFlags(list), o.checkUpdateFlags()); err != nil {
 			return err
 		}
 		switch {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
+	"io"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
@@ -22,6 +22,28 @@ type remoteInstall struct {
 	ssh            machine.SSH
 	formatBroker   bool
 	restartBrokers bool
+	packageFiles   []string
+	restart        bool
+	dryRun         bool
+}
+
+// updates reports whether the flags ask for a plan with packages or restarts.
+func (in *remoteInstall) updates() bool { return len(in.packageFiles) > 0 || in.restart }
+
+// checkUpdateFlags refuses --package, --restart and --dry-run where they have no meaning.
+func (in *remoteInstall) checkUpdateFlags() error {
+	switch {
+	case in.dryRun && (!in.updates() || in.formatBroker):
+		return cmdutil.Usage("--dry-run shows the plan of --package or --restart, and not that of --format-broker")
+	case !in.updates():
+	case in.dir == "":
+		return cmdutil.Usage("--dir is missing: --package and --restart work on the machines of a cluster directory")
+	case in.NoStart, in.restartBrokers:
+		return cmdutil.Usage("--package and --restart start and restart what needs it, so leave out --no-start and --restart-brokers")
+	case in.restart && in.formatBroker:
+		return cmdutil.Usage("give only one of --format-broker and --restart")
+	}
+	return nil
 }
 
 // checkBrokerFlags refuses the flags for brokers where they have no meaning.
@@ -43,82 +65,64 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if err != nil {
 		return err
 	}
+	site := deploy.Site{App: in.app, SSH: in.ssh, Dir: r, Replace: in.Replace}
 	machines, err := deploy.ChooseMachines(in.app, r, named)
 	if err != nil {
 		return err
 	}
-	steps, err := in.rollout(r)
+	update, err := site.Update(machines, len(named) > 0, in.packageFiles)
 	if err != nil {
 		return err
 	}
+	update.RestartAll, update.DryRun = in.restart, in.dryRun
 	in.app.Waiting.Stop()
-	hosts := deploy.HostsOf(machines)
 	switch {
-	case (in.formatBroker || in.restartBrokers) && len(steps.Brokers) == 0:
+	case in.formatBroker || in.restartBrokers:
+		return in.runOnBrokers(ctx, update, deploy.HostsOf(machines))
+	case in.updates():
+		err = update.Run(ctx)
+	default:
+		err = in.installFiles(ctx, site, update.Rollout, machines, len(named) > 0)
+	}
+	stage, _ := r.OwnKafka(io.Discard).Stage()
+	startedAll := len(named) == 0 && !in.NoStart && !in.dryRun
+	if err == nil && startedAll && stage == setup.InService {
+		fmt.Fprintf(in.app.Steps(), "\n%s\n", rollout.Checklist(r))
+	}
+	return err
+}
+
+func (in *remoteInstall) runOnBrokers(ctx context.Context, update *rollout.Update, hosts []string) error {
+	switch {
+	case len(update.Brokers) == 0:
 		return cmdutil.Usage("this cluster's brokers do not use its certificates, so dsvctl does not manage them")
-	case in.formatBroker:
-		return steps.Format(ctx, hosts)
-	case in.restartBrokers && len(named) > 0:
-		return steps.Restart(ctx, hosts)
+	case in.restartBrokers && update.Partial:
+		return update.Restart(ctx, hosts)
 	case in.restartBrokers:
-		return steps.Restart(ctx, lists.Map(steps.Brokers, func(b rollout.Broker) string { return b.Host }))
-	case len(named) == 0 && !in.NoStart:
-		if handled, err := steps.Create(ctx, hosts); handled {
+		return update.Restart(ctx, lists.Map(update.Brokers, func(b rollout.Broker) string { return b.Host }))
+	case len(update.Packages) > 0:
+		if err := update.InstallPackages(ctx); err != nil {
 			return err
 		}
 	}
-	d := in.delivery(r, !in.NoStart)
+	return update.Format(ctx, hosts)
+}
+
+// installFiles installs the bundles on machines that have their programs, and restarts nothing.
+func (in *remoteInstall) installFiles(ctx context.Context, site deploy.Site, steps *rollout.Rollout, machines []setup.Machine, partial bool) error {
+	if !partial && !in.NoStart {
+		if handled, err := steps.Create(ctx, deploy.HostsOf(machines)); handled {
+			return err
+		}
+	}
+	d := site.Delivery(!in.NoStart)
 	if !steps.Unasked { // A retry that names hosts would not set up the brokers.
 		d.Retry = "dsvctl install --dir " + setup.ShellWord(in.dir)
 	}
-	err = deploy.Deliver(ctx, in.app, d, machines)
-	if len(named) > 0 || in.NoStart || ctx.Err() != nil {
+	err := deploy.Deliver(ctx, in.app, d, machines)
+	if partial || in.NoStart || ctx.Err() != nil {
 		return err
 	}
 	repairErr := steps.Repair(ctx) // Kafka may need it while a machine is off.
 	return cmp.Or(repairErr, err)
-}
-
-func (in *remoteInstall) delivery(r *setup.Directory, start bool) deploy.Delivery {
-	d := deploy.Delivery{SSH: in.ssh, Archive: r.Bundle}
-	if !start {
-		d.Flags = append(d.Flags, "--no-start")
-	}
-	if len(in.Replace) > 0 {
-		d.Flags = append(d.Flags, "--replace", strings.Join(in.Replace, ","))
-	}
-	return d
-}
-
-// NewRollout returns the steps of dsvctl install --dir without further flags, for a restore to build on.
-func NewRollout(a *cmdutil.App, ssh machine.SSH, r *setup.Directory) (*rollout.Rollout, error) {
-	in := remoteInstall{app: a, ssh: ssh}
-	return in.rollout(r)
-}
-
-func (in *remoteInstall) rollout(r *setup.Directory) (*rollout.Rollout, error) {
-	kafka := r.OwnKafka(in.app.Steps())
-	stage, err := kafka.Stage()
-	if err != nil {
-		return nil, err
-	}
-	logStep := func(format string, list ...any) { fmt.Fprintf(in.app.Steps(), format+"\n", list...) }
-	return &rollout.Rollout{
-		Brokers: lists.FilterMap(r.Machines(), func(m setup.Machine) (rollout.Broker, bool) {
-			return rollout.Broker{ID: m.BrokerID(), Host: m.Host, Compromised: r.CompromiseMarkOf(m) != ""}, m.BrokerID() != 0
-		}),
-		Stage:    stage,
-		Machines: in.ssh,
-		Kafka:    kafka,
-		Deliver: func(ctx context.Context, hosts []string, start bool) error {
-			d := in.delivery(r, start)
-			// Until the log exists, the machines would advise the very steps that follow.
-			now, _ := kafka.Stage()
-			d.Quiet = !start || now == setup.NoLog
-			return deploy.Deliver(ctx, in.app, d, deploy.MachinesAt(r, hosts))
-		},
-		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, r, logStep) },
-		Timeout:      cmp.Or(in.app.Flags.Timeout, rollout.DefaultTimeout),
-		Printf:       logStep,
-	}, nil
 }

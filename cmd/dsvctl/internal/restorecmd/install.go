@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/installcmd"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/backup"
@@ -33,10 +32,16 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 	defer dir.Close()
 
 	machines := restoreMachines{app: o.app, ssh: o.ssh(), dir: dir.Directory}
-	steps, err := installcmd.NewRollout(o.app, machines.ssh, dir.Directory)
+	update, err := deploy.Site{App: o.app, SSH: machines.ssh, Dir: dir.Directory}.Update(dir.Machines(), false, o.packageFiles)
 	if err != nil {
 		return err
 	}
+	if len(o.packageFiles) > 0 { // The checks that follow need dsvctl on the machines.
+		if err := update.InstallPackages(ctx); err != nil {
+			return err
+		}
+	}
+	steps := update.Rollout
 	steps.Deliver = func(ctx context.Context, hosts []string, start bool) error {
 		return machines.deliver(ctx, dir.Bundle, hosts, start)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/installcmd"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/restore"
@@ -29,6 +30,8 @@ type restoreOptions struct {
 	how      rebuild.Options
 	ssh      func() machine.SSH
 	question prompt.Question
+
+	packageFiles []string
 }
 
 // New returns the command dsvctl restore.
@@ -64,7 +67,15 @@ Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 		Example: `  dsvctl restore --install --with operator-1.key --fingerprint 5e1f… --dir new \
       --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup`,
 	})
-	c.PreRunE = func(cmd *cobra.Command, _ []string) error { return o.checkFlags(cmd) }
+	packages := deploy.PackageFlag(c)
+	runWithBackups := c.RunE
+	c.RunE = func(cmd *cobra.Command, list []string) error {
+		o.packageFiles, list = packages(list)
+		if err := o.checkFlags(cmd, list); err != nil {
+			return err
+		}
+		return runWithBackups(cmd, list)
+	}
 	fs := c.Flags()
 	fs.StringVar(&o.Fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
 	fs.BoolVar(&o.Practice, "practice", false, "mark the new cluster for good: dsvctl signs no change for it, and it gives no backups")
@@ -78,15 +89,20 @@ Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 }
 
 // checkFlags runs before the backups are read, which can take long.
-func (o *restoreOptions) checkFlags(cmd *cobra.Command) error {
+func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error {
 	switch {
-	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "newest", "ssh"}, cmd.Flags().Changed):
-		return cmdutil.Usage("--with, --trust, --keep-token, --newest and --ssh need --install")
+	case len(backups) == 0:
+		return cmdutil.Usage("the backups are missing: name those of at least k nodes")
+	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "newest", "package", "ssh"}, cmd.Flags().Changed):
+		return cmdutil.Usage("--with, --trust, --keep-token, --newest, --package and --ssh need --install")
 	case !o.install:
 		return nil
 	case len(o.how.Keep) == 0 && !o.question.IsDue():
 		return cmdutil.Usage("--keep-token is missing, and every old token that it does not name is revoked for good. " +
 			"Give their ids, or none, or list to see them once the nodes are unsealed")
+	}
+	if _, err := deb.ReadAll(o.packageFiles); err != nil {
+		return err
 	}
 	key, err := clusterdir.OperatorKey(o.with)
 	clear(key)

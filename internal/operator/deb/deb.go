@@ -1,0 +1,205 @@
+// Package deb reads what a Debian package of DSV says about itself. It needs no dpkg, since a workstation may run
+// any system.
+package deb
+
+import (
+	"archive/tar"
+	"bufio"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"net/textproto"
+	"os"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
+
+	"github.com/dsvault/dsv"
+)
+
+// The names of DSV's packages.
+const (
+	DSV   = "dsv"
+	Kafka = "dsv-kafka"
+)
+
+// anyArchitecture is the architecture of a package that fits every machine.
+const anyArchitecture = "all"
+
+// maxControlBytes bounds the unpacked archive that has the control file.
+const maxControlBytes = 1 << 20
+
+// Package is a package file.
+type Package struct {
+	Path         string
+	Name         string // DSV or Kafka
+	Version      string
+	Architecture string
+	// Level is the highest format level that the nodes of the package understand. It is 0 for Kafka.
+	Level  int
+	SHA256 string
+}
+
+// Fits reports whether a machine of a Debian architecture can install the package.
+func (p Package) Fits(architecture string) bool {
+	return p.Architecture == anyArchitecture || p.Architecture == architecture
+}
+
+// ReadAll reads package files. It refuses two files for the same machine, and versions of one package that differ.
+func ReadAll(paths []string) ([]Package, error) {
+	var all []Package
+	for _, path := range paths {
+		p, err := Read(path)
+		if err != nil {
+			return nil, err
+		}
+		for _, other := range all {
+			if other.Name == p.Name && (other.Version != p.Version || other.Architecture == p.Architecture) {
+				return nil, dsv.Invalid("--package", fmt.Sprintf("names %s twice, as %s and as %s: give one of them", p.Name, other.Path, p.Path))
+			}
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+// Read reads a package file, and refuses one that is cut short or is not DSV's.
+func Read(path string) (Package, error) {
+	p, err := read(path)
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+		err = pathErr.Err
+	}
+	if err != nil {
+		return p, dsv.Invalid("--package", fmt.Sprintf("cannot take %s: %v", path, err))
+	}
+	return p, nil
+}
+
+func read(path string) (Package, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return Package{}, err
+	}
+	if !info.Mode().IsRegular() {
+		return Package{}, errors.New("it is no plain file")
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return Package{}, err
+	}
+	defer f.Close()
+	sum := sha256.New()
+	fields, err := readArchive(io.TeeReader(f, sum))
+	if err != nil {
+		return Package{}, err
+	}
+	p := Package{
+		Path:         path,
+		Name:         fields.Get("Package"),
+		Version:      fields.Get("Version"),
+		Architecture: fields.Get("Architecture"),
+		SHA256:       hex.EncodeToString(sum.Sum(nil)),
+	}
+	switch {
+	case p.Name != DSV && p.Name != Kafka:
+		return p, fmt.Errorf("it is the package %.40q, and not %s or %s", p.Name, DSV, Kafka)
+	case !isVersion(p.Version) || !isVersion(p.Architecture):
+		return p, errors.New("it has no valid version or architecture")
+	case p.Name == DSV:
+		p.Level, err = levelOf(fields)
+	}
+	return p, err
+}
+
+var isVersion = regexp.MustCompile(`^[\w.+:~-]{1,100}$`).MatchString
+
+// levelOf returns the level that a package states. Those of 0.4 and 0.5 state none.
+func levelOf(fields textproto.MIMEHeader) (int, error) {
+	version := fields.Get("Version")
+	switch stated := fields.Get("DSV-Level"); {
+	case stated != "":
+		return strconv.Atoi(stated)
+	case strings.HasPrefix(version, "1:0.5."):
+		return 7, nil
+	case strings.HasPrefix(version, "1:0.4."):
+		return 6, nil
+	}
+	return 0, errors.New("it is older than release 0.4, so install it by hand: see docs/operate/upgrade-older.md")
+}
+
+// The layout of an ar archive, which deb(5) describes.
+const (
+	archiveMagic = "!<arch>\n"
+	headerSize   = 60
+	nameEnd      = 16
+	sizeStart    = 48
+	sizeEnd      = 58
+)
+
+var errDamaged = errors.New("it is cut short or damaged: download it again")
+
+// readArchive reads a package to its end, and returns the fields of its control file.
+func readArchive(r io.Reader) (textproto.MIMEHeader, error) {
+	magic := make([]byte, len(archiveMagic))
+	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != archiveMagic {
+		return nil, errors.New("it is no Debian package")
+	}
+	var fields textproto.MIMEHeader
+	hasData := false
+	for {
+		header := make([]byte, headerSize)
+		_, err := io.ReadFull(r, header)
+		if errors.Is(err, io.EOF) && fields != nil && hasData {
+			return fields, nil
+		}
+		size, sizeErr := strconv.ParseUint(strings.TrimSpace(string(header[sizeStart:sizeEnd])), 10, 40)
+		if err != nil || sizeErr != nil {
+			return nil, errDamaged
+		}
+		name := strings.TrimRight(string(header[:nameEnd]), "/ ")
+		member := &io.LimitedReader{R: r, N: int64(size + size%2)} // Each member is padded to an even size.
+		if compression, ok := strings.CutPrefix(name, "control.tar"); ok {
+			fields, err = readControl(io.LimitReader(member, int64(size)), compression)
+		}
+		hasData = hasData || strings.HasPrefix(name, "data.tar")
+		_, skipErr := io.Copy(io.Discard, member)
+		if err != nil || skipErr != nil || member.N > 0 {
+			return nil, errDamaged
+		}
+	}
+}
+
+// readControl returns the fields of the control file in a tar archive.
+func readControl(r io.Reader, compression string) (_ textproto.MIMEHeader, err error) {
+	switch compression {
+	case ".xz":
+		r, err = xz.NewReader(r)
+	case ".gz":
+		r, err = gzip.NewReader(r)
+	case ".zst":
+		var decoder *zstd.Decoder
+		decoder, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1)) // This starts no goroutine.
+		r = decoder
+	}
+	if err != nil {
+		return nil, err
+	}
+	files := tar.NewReader(io.LimitReader(r, maxControlBytes))
+	for {
+		header, err := files.Next()
+		if err != nil {
+			return nil, err
+		}
+		if path.Clean(header.Name) == "control" {
+			paragraph := io.MultiReader(files, strings.NewReader("\n\n"))
+			return textproto.NewReader(bufio.NewReader(paragraph)).ReadMIMEHeader()
+		}
+	}
+}
