@@ -90,7 +90,7 @@ type step struct {
 	needsLock bool
 }
 
-// Run prints the plan, and carries it out. It stops at the first fault, and can be repeated.
+// Run makes a plan, and carries it out. It stops at the first fault, and can be repeated.
 func (u *Update) Run(ctx context.Context) error {
 	targets, err := u.inspect(ctx)
 	if err != nil {
@@ -100,11 +100,11 @@ func (u *Update) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	u.Printf("The plan:")
-	for i, s := range steps {
-		u.Printf("%3d. %s", i+1, s.text)
-	}
+	printStep := func(i int) { u.Printf("[%d/%d] %s", i+1, len(steps), steps[i].text) }
 	if u.DryRun {
+		for i := range steps {
+			printStep(i)
+		}
 		u.Printf("This was a dry run, and nothing was changed.")
 		return nil
 	}
@@ -117,7 +117,7 @@ func (u *Update) Run(ctx context.Context) error {
 	}
 	defer u.removeUploads(ctx, targets)
 	for i, s := range steps {
-		u.Printf("[%d/%d] %s", i+1, len(steps), s.text)
+		printStep(i)
 		if err := s.run(ctx); err != nil {
 			return u.stop(ctx, steps, i, err)
 		}

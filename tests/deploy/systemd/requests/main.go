@@ -60,7 +60,7 @@ func main() {
 		for i := 0; !exists(flag.Arg(0)); i++ {
 			path := crypt.Must(dsv.ParsePath(fmt.Sprint("requests", os.Getpid()), fmt.Sprintf("K%d_%d", n, i/5)))
 			count.do("write at "+address, func() error {
-				_, err := c.Put(ctx, path, dsv.Secret(fmt.Append(nil, i)), nil)
+				_, err := c.Put(ctx, path, dsv.SecretOf(fmt.Append(nil, i)), nil)
 				return err
 			})
 			count.do("read at "+address, func() error {

@@ -1,0 +1,77 @@
+package deb
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/tests/kit/need"
+)
+
+// build makes a package with the real dpkg-deb.
+func build(t *testing.T, compression, name, version, moreFields string) string {
+	t.Helper()
+	need.Program(t, "dpkg-deb")
+	root := t.TempDir()
+	control := fmt.Sprintf("Package: %s\nVersion: %s\nArchitecture: amd64\n%sMaintainer: M <m@example.com>\nDescription: a\n b\n .\n c\n",
+		name, version, moreFields)
+	if err := os.Mkdir(filepath.Join(root, "DEBIAN"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(root, "DEBIAN/control"), []byte(control), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "p.deb")
+	if out, err := exec.Command("dpkg-deb", "--nocheck", "-Z"+compression, "--build", root, path).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return path
+}
+
+func TestReadTakesEachCompression(t *testing.T) {
+	for _, compression := range []string{"xz", "gzip", "zstd", "none"} {
+		path := build(t, compression, DSV, "1:0.9.0~dev+1.a", "DSV-Level: 9\n")
+		sum := fmt.Sprintf("%x", sha256.Sum256(crypt.Must(os.ReadFile(path))))
+		want := Package{Path: path, Name: DSV, Version: "1:0.9.0~dev+1.a", Architecture: "amd64", Level: 9, SHA256: sum}
+		if got, err := Read(path); err != nil || got != want {
+			t.Errorf("%s: %+v, %v", compression, got, err)
+		}
+	}
+}
+
+func TestEarlierReleasesHaveTheirLevels(t *testing.T) {
+	for version, want := range map[string]int{"1:0.5.0+20270103.1eb7fce6": 7, "1:0.4.0+20270102.6847f10d": 6, "0.20270101.075323": 0} {
+		if got, err := Read(build(t, "gzip", DSV, version, "")); got.Level != want || (err == nil) != (want > 0) {
+			t.Errorf("%s: %+v, %v", version, got, err)
+		}
+	}
+}
+
+func TestReadRefuses(t *testing.T) {
+	good := build(t, "gzip", DSV, "1:0.5.0", "")
+	for want, paths := range map[string][]string{
+		"no such file":          {good + "x"},
+		"no plain file":         {t.TempDir()},
+		"no Debian package":     {"deb.go"},
+		`the package "curl"`:    {build(t, "gzip", "curl", "1", "")},
+		"names dsv twice":       {good, build(t, "gzip", DSV, "1:0.5.1", "")},
+		"no valid version":      {build(t, "gzip", Kafka, "1;reboot", "")},
+		"older than release 0.": {build(t, "gzip", DSV, "0.2", "")},
+	} {
+		if _, err := ReadAll(paths); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+
+	whole := crypt.Must(os.ReadFile(good))
+	for size := range whole {
+		if _, err := readArchive(strings.NewReader(string(whole[:size]))); err == nil {
+			t.Errorf("the first %d of %d bytes passed for a package", size, len(whole))
+		}
+	}
+}
