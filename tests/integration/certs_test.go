@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -62,8 +63,13 @@ func (w *world) busy(t *testing.T) (stop func()) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return busyWith(t, cl, "BUSY")
+}
+
+// busyWith is busy for one client and key.
+func busyWith(t *testing.T, cl *client.Client, key string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	p, n := pathOf(t, "certs", "BUSY"), 0
+	p, n := pathOf(t, "certs", key), 0
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for ; ctx.Err() == nil; n++ {
@@ -116,6 +122,29 @@ func (w *world) changed(t *testing.T, args ...string) {
 			t.Fatal(err)
 		}
 		w.said(t, name, read, before)
+	}
+}
+
+// A renewal fails no request of clients that do not retry, because nodes replace their connections without a gap.
+func TestRenewalRefusesNoRequest(t *testing.T) {
+	long.Slow(t)
+	if onKafka() > 0 {
+		t.Skip("Apache Kafka takes new certificates at a restart")
+	}
+	w := ownWorld(t, "renewal", 5)
+	w.healthy(t)
+	const connected, disconnected = "peer: connected", "peer: no connection"
+	before := w.said(t, "n1", disconnected, -1)
+	for i := range 3 {
+		defer busyWith(t, w.at[i], fmt.Sprint("BUSY", i))()
+	}
+	for range 2 {
+		connections := w.said(t, "n1", connected, -1)
+		w.changed(t, "renew")
+		w.said(t, "n1", connected, connections+w.Nodes()-2)
+	}
+	if after := w.said(t, "n1", disconnected, -1); after > before {
+		t.Errorf("n1 has lost %d connections", after-before)
 	}
 }
 

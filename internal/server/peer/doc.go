@@ -11,11 +11,13 @@
 //
 // # One connection per pair
 //
-// The node with the smaller id dials and the other accepts, but requests go both ways. The dialer has at most one
-// connection at a time, and redials only when that one has failed. So the acceptor lets a newer connection replace the
-// one it has. A hello names the dialer's process and counts its dials: of two connections of one process the higher
-// count wins, whatever the order of arrival. After a failure the dialer backs off from 50 ms to 1 s, doubling with
-// jitter. A connection that lasts 5 s resets the backoff. Without a connection every call fails at once.
+// The node with the smaller id dials and the other accepts, but requests go both ways. The dialer redials only
+// when its connection has failed, or when either side has a new certificate (renewal.go). So the acceptor lets a newer
+// connection replace the one it has.
+//
+// A hello names the dialer's process and counts its dials: of two connections of one process the higher count wins,
+// whatever the order of arrival. After a failure the dialer backs off from 50 ms to 1 s, doubling with jitter.
+// A connection that lasts 5 s resets the backoff. Without a connection every call fails at once.
 //
 // Each side sends a ping every second. If no pong comes for 3 s, and no part of a large frame moves either, it closes
 // the connection. This detects hung processes and broken links.
@@ -34,7 +36,7 @@
 //	type          id                    payload
 //	1 hello       0                     Hello
 //	2 ping        the sender's count    none
-//	3 pong        the ping's            none
+//	3 pong        the ping's, or 0      none; with 0, the acceptor asks for a new connection
 //	4 request     the sender's count    kind u8, time left u32 in ms (0 = no limit), then the message of that kind, if any
 //	5 response    the request's         the response for the request's kind, if any
 //	6 error       the request's, or 0   Error

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
-	"errors"
 	"math"
 	"net"
 	"time"
@@ -25,12 +24,12 @@ type link struct {
 	r   *bufio.Reader
 
 	// These are zero without TLS.
-	outbox    *outbox // nil also without TCP
-	config    *tls.Config
-	state     tls.ConnectionState
-	localCert *tls.Certificate // the certificate that this node has presented
-	peerName  dsv.NodeID       // from the peer's certificate
-	binding   []byte           // 32 bytes that both ends know and no other connection has
+	outbox     *outbox // nil also without TCP
+	config     *tls.Config
+	state      tls.ConnectionState
+	localChain [][]byte   // the certificates that this node has presented
+	peerName   dsv.NodeID // from the peer's certificate
+	binding    []byte     // 32 bytes that both ends know and no other connection has
 
 	proofs []*wire.StoreProof // from the peer's hello
 }
@@ -45,12 +44,13 @@ func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 			below = l.outbox
 		}
 		metered := limit.Meter(below, limit.HandshakeBytes)
+		l.localChain = currentChain(config) // If it changes during the handshake, the connection is renewed.
 		tc := side(metered, config)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return l, err
 		}
 		metered.Allow(math.MaxInt64)
-		l.nc, l.state, l.localCert = tc, tc.ConnectionState(), currentCert(config)
+		l.nc, l.state = tc, tc.ConnectionState()
 		if l.peerName, err = p.cfg.PeerName(&l.state); err != nil {
 			return l, err
 		}
@@ -66,31 +66,18 @@ func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, 
 // within 5 s, so a CA that was removed from them, or a certificate that expires, is accepted for at most 15 s more.
 const recheckPings = 10
 
-var errRenewed = errors.New("peer: this node has a new certificate")
-
-// recheck returns an error if the connection would no longer be established as it is: this node's certificate was
-// replaced, the peer is not trusted any more, or the peer's store is not the active one.
+// recheck returns an error if the connection must end: the peer is not trusted any more, the peer's store is not the
+// active one, or the connection has had its time to drain.
 func (m *mux) recheck() error {
-	if m.config != nil && currentCert(m.config) != m.localCert {
-		return errRenewed
-	}
 	if m.config != nil && m.config.VerifyConnection != nil {
 		if err := m.config.VerifyConnection(m.state); err != nil {
 			return err
 		}
 	}
-	return m.pool.checkActiveStore(m.remote.id, &m.link)
-}
-
-// currentCert returns the certificate that c presents now, or nil if c has a fixed one.
-func currentCert(c *tls.Config) (own *tls.Certificate) {
-	switch {
-	case c.GetCertificate != nil:
-		own, _ = c.GetCertificate(&tls.ClientHelloInfo{})
-	case c.GetClientCertificate != nil:
-		own, _ = c.GetClientCertificate(&tls.CertificateRequestInfo{})
+	if m.drained() {
+		return errRenewed
 	}
-	return own
+	return m.pool.checkActiveStore(m.remote.id, &m.link)
 }
 
 // Stores proves to other nodes which store this node has, and checks their proofs. So an attacker who has only a node's

@@ -72,6 +72,10 @@ type mux struct {
 	rtt       atomic.Int64 // ns, smoothed; 0 = none yet
 	createdAt time.Time
 
+	redial     chan struct{} // tells dialLoop that a side has a new certificate
+	drainUntil atomic.Int64  // ns since createdAt; 0 until a side has a new certificate
+	replaced   atomic.Bool   // a connection with the new certificate has taken over
+
 	slowFetches atomic.Int64 // how many of the last fetches in a row exceeded slowFetchThreshold
 	needsFlush  bool         // readLoop has queued responses without waking the writer; only readLoop uses it
 }
@@ -81,6 +85,7 @@ func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 		link: l, pool: p, remote: r, hello: h,
 		pending:   map[uint64]func([]byte, error){},
 		wake:      make(chan struct{}, 1),
+		redial:    make(chan struct{}, 1),
 		createdAt: time.Now(),
 	}
 	if l.outbox != nil {

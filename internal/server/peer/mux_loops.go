@@ -16,6 +16,7 @@ import (
 // or when recheck fails.
 func (m *mux) keepalive() {
 	for n := 1 + rand.N(recheckPings); ; n++ { // the random start staggers the connections' rechecks
+		m.checkOwnCertificate()
 		if n%recheckPings == 0 {
 			if err := m.recheck(); err != nil {
 				m.fail(err)
@@ -64,6 +65,8 @@ func (m *mux) readLoop() error {
 			err = m.readResponse(h)
 		case h.typ == framePing:
 			m.sendControl(framePong, h.id, nil)
+		case h.typ == framePong && h.id == redialID:
+			m.requestRedial()
 		case h.typ == framePong:
 			m.pong(h.id)
 		default:

@@ -119,9 +119,12 @@ func (p *Pool) SetMembers(members map[dsv.NodeID]string) {
 	}
 }
 
-// dial keeps a connection to a node with a larger id. The others dial this one.
+// dialsTo reports whether this node dials another one, which it does if that has the larger id.
+func (p *Pool) dialsTo(id dsv.NodeID) bool { return p.cfg.Self < id }
+
+// dial keeps a connection to a node, unless that node dials this one.
 func (p *Pool) dial(r *remote) {
-	if p.cfg.Self < r.id {
+	if p.dialsTo(r.id) {
 		p.wg.Go(func() { p.dialLoop(r) })
 	}
 }

@@ -48,7 +48,7 @@ func (p *Pool) startHandshake(raw net.Conn) {
 		if shouldLog {
 			p.log.Info("peer: connected", "peer", m.remote.id, "addr", raw.RemoteAddr().String())
 		}
-		if err = m.run(); shouldLog && p.ctx.Err() == nil {
+		if err = m.run(); shouldLog && p.ctx.Err() == nil && !m.replaced.Load() {
 			p.log.Warn("peer: no connection", "peer", m.remote.id, "err", err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,13 +37,14 @@ type remote struct {
 	heldBytes  atomic.Int64 // of the requests in flight, and of responses that are not queued yet
 	logLimiter limit.LogLimiter
 
-	mu     sync.Mutex  // for setting cur
-	newest *wire.Hello // the newest hello that was admitted
-	closed atomic.Bool // it is no member any more, or the pool is closed; set under mu
+	mu       sync.Mutex  // for setting cur
+	newest   *wire.Hello // the newest hello that was admitted
+	draining []*mux      // connections that were replaced after a renewal, the oldest first
+	closed   atomic.Bool // it is no member any more, or the pool is closed; set under mu
 }
 
-// install makes m the current connection and then ends the one before. It refuses
-// a connection that its dialer opened before the newest one.
+// install makes m the current connection. It ends the one before, or lets that drain after a renewal. It refuses a
+// connection that its dialer opened before the newest one.
 func (r *remote) install(m *mux) error {
 	r.mu.Lock()
 	if r.closed.Load() {
@@ -55,6 +57,9 @@ func (r *remote) install(m *mux) error {
 	}
 	r.newest = m.hello
 	old := r.cur.Swap(m)
+	if old != nil && m.renews(old) {
+		old = r.drain(old)
+	}
 	r.mu.Unlock()
 	if old != nil {
 		old.fail(errReplaced)
@@ -65,9 +70,12 @@ func (r *remote) install(m *mux) error {
 func (r *remote) close() {
 	r.mu.Lock()
 	r.closed.Store(true)
-	m := r.cur.Load()
+	open := slices.Clone(r.draining)
+	if m := r.cur.Load(); m != nil {
+		open = append(open, m)
+	}
 	r.mu.Unlock()
-	if m != nil {
+	for _, m := range open {
 		m.fail(errClosed)
 	}
 }
@@ -84,7 +92,7 @@ func (p *Pool) dialLoop(r *remote) {
 		}
 		if err == nil {
 			p.log.Info("peer: connected", "peer", r.id, "addr", r.addr)
-			err = m.run()
+			err = p.runDialed(m)
 			if lastLogged = ""; time.Since(m.createdAt) >= backoffResetAfter {
 				backoff = minBackoff
 			}
@@ -92,7 +100,7 @@ func (p *Pool) dialLoop(r *remote) {
 		if p.ctx.Err() != nil {
 			return
 		}
-		if err.Error() != lastLogged {
+		if err != nil && err.Error() != lastLogged {
 			lastLogged = err.Error()
 			p.log.Warn("peer: no connection", "peer", r.id, "addr", r.addr, "err", err)
 		}
@@ -101,6 +109,19 @@ func (p *Pool) dialLoop(r *remote) {
 		}
 		sleep.For(p.ctx, backoff/2+rand.N(backoff/2+1))
 		backoff = min(2*backoff, maxBackoff)
+	}
+}
+
+// runDialed serves a connection until it fails, and returns why. It returns nil when the connection is to be replaced,
+// and that goes on serving meanwhile.
+func (p *Pool) runDialed(m *mux) error {
+	ended := make(chan error, 1)
+	p.wg.Go(func() { ended <- m.run() })
+	select {
+	case err := <-ended:
+		return err
+	case <-m.redial:
+		return nil
 	}
 }
 
