@@ -75,7 +75,7 @@ func FromPEM(ca, cert, key []byte) (*Identity, error) {
 }
 
 func newIdentity(id ID, read func() (ID, *material, error), m *material) *Identity {
-	s := &source{read: read, peers: map[ID]peerCert{}}
+	s := &source{read: read, peers: map[peerKey]peerCert{}}
 	s.current.Store(m)
 	return &Identity{id: id, source: s}
 }

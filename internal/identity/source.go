@@ -30,6 +30,9 @@ const (
 	PollInterval = 5 * time.Second
 
 	peerRetention = 10 * time.Minute // how long a peer is remembered after its certificate was last checked
+
+	// renewalOverlap is how long a peer's newer certificate hides an older one, which a draining connection still has.
+	renewalOverlap = 15 * time.Second
 )
 
 // source supplies an identity's current material. The identities that ForRootKeys derives share it.
@@ -40,7 +43,13 @@ type source struct {
 	refused atomic.Bool // see RejectsFiles
 
 	mu    sync.Mutex // guards peers, and is held while current is replaced
-	peers map[ID]peerCert
+	peers map[peerKey]peerCert
+}
+
+// peerKey identifies a peer. All brokers have one ID, so they differ by host. Other peers have none.
+type peerKey struct {
+	id   ID
+	host string
 }
 
 // peerCert is a peer's certificate, with the time at which it was last verified.
@@ -52,11 +61,29 @@ type peerCert struct {
 // notePeer remembers a peer's certificate when its connection is verified again. It ignores calls during the handshake,
 // when the peer has not proved its key yet and anybody can present an old certificate.
 func (s *source) notePeer(id ID, cs tls.ConnectionState) {
+	if !cs.HandshakeComplete {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if cs.HandshakeComplete {
-		s.peers[id] = peerCert{cs.PeerCertificates[0], time.Now()}
+	key, cert := peerKey{id: id}, cs.PeerCertificates[0]
+	known, ok := s.peers[key]
+	superseded := ok && cert.NotBefore.Before(known.cert.NotBefore) && time.Since(known.at) < renewalOverlap
+	if !superseded {
+		s.peers[key] = peerCert{cert, time.Now()}
 	}
+}
+
+// noteService remembers the certificate that the service at host presents, if it has an ID. It does so during the
+// handshake too, because that is the only time when an expired certificate can be seen.
+func (s *source) noteService(host string, cert *x509.Certificate) {
+	id, err := certID(cert)
+	if err != nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.peers[peerKey{id, host}] = peerCert{cert, time.Now()}
 }
 
 // ownExpiry returns when this process's certificate expires. An identity from LoadExternal may have none.
@@ -145,16 +172,18 @@ func (i *Identity) warn(log *slog.Logger, warned map[string]time.Time) {
 
 // Expiry says when a certificate expires.
 type Expiry struct {
-	Subject     string // "node n1", or "the authority"
-	At          time.Time
-	warnFrom    time.Time // when the warnings begin
-	afterExpiry string    // says what still works after the expiry
+	Subject  string // "node n1", or "the authority"
+	At       time.Time
+	Role     Role      // "" if the certificate has no ID
+	Host     string    // where a service, such as a broker, has presented the certificate; otherwise ""
+	warnFrom time.Time // when the warnings begin
 }
 
 func expiryOf(c *x509.Certificate) Expiry {
-	e := Expiry{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
+	e := Expiry{Subject: c.Subject.CommonName, At: c.NotAfter, warnFrom: c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3))}
 	if id, err := certID(c); err == nil {
-		e.Subject, e.afterExpiry = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
+		e.Subject = string(id.Role) + " " + id.Name
+		e.Role = id.Role
 	} else if c.IsCA {
 		e.Subject = "the authority"
 	}
@@ -178,14 +207,26 @@ func (e Expiry) State() string {
 	return "good"
 }
 
+// Owner names who has the certificate. It is the Subject, but names a service by its host.
+func (e Expiry) Owner() string {
+	if e.Host != "" {
+		return string(e.Role) + " " + e.Host
+	}
+	return e.Subject
+}
+
 // Warning returns a message if the certificate expires soon or has expired, and "" otherwise.
 func (e Expiry) Warning() string {
 	at := e.At.UTC().Format(time.RFC3339)
+	cure := "renew it"
+	if e.Role == RoleBroker {
+		cure = "restart the broker with a renewed one"
+	}
 	switch e.State() {
 	case "ended":
-		return fmt.Sprintf("the certificate of %s ended at %s: renew it%s", e.Subject, at, e.afterExpiry)
+		return fmt.Sprintf("the certificate of %s ended at %s: %s", e.Owner(), at, cure)
 	case "soon":
-		return fmt.Sprintf("the certificate of %s ends at %s: renew it", e.Subject, at)
+		return fmt.Sprintf("the certificate of %s ends at %s: %s", e.Owner(), at, cure)
 	}
 	return ""
 }
@@ -196,12 +237,14 @@ func (i *Identity) Expiries() []Expiry {
 	s := i.source
 	var peers []Expiry
 	s.mu.Lock()
-	maps.DeleteFunc(s.peers, func(_ ID, x peerCert) bool { return time.Since(x.at) > peerRetention })
-	for _, x := range s.peers {
-		peers = append(peers, expiryOf(x.cert))
+	maps.DeleteFunc(s.peers, func(_ peerKey, x peerCert) bool { return time.Since(x.at) > peerRetention })
+	for key, x := range s.peers {
+		expiry := expiryOf(x.cert)
+		expiry.Host = key.host
+		peers = append(peers, expiry)
 	}
 	s.mu.Unlock()
-	slices.SortFunc(peers, func(a, b Expiry) int { return cmp.Compare(a.Subject, b.Subject) })
+	slices.SortFunc(peers, func(a, b Expiry) int { return cmp.Compare(a.Owner(), b.Owner()) })
 	if own := s.current.Load().ownExpiry(); !own.At.IsZero() {
 		peers = append([]Expiry{own}, peers...)
 	}

@@ -2,14 +2,21 @@ package identity
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // put replaces the three files at once, as Kubernetes does.
@@ -231,4 +238,32 @@ func TestCAOfAClockThatWasAhead(t *testing.T) {
 		}
 	})
 	mustIdentity(t, ca, RoleNode, "n1")
+}
+
+// A broker that was not restarted must be named, also after its certificate has expired, and although others share its ID.
+func TestExpiriesNameEachBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := mustCA(t, domain)
+		own := mustIdentity(t, ca, RoleNode, "n1")
+		presenting := func(ca *CA, life time.Duration) tls.ConnectionState {
+			cert, _, err := ca.Issue(RoleBroker, "broker", []string{"vault1", "vault2", "vault3"}, life)
+			if err != nil {
+				t.Fatal(err)
+			}
+			block, _ := pem.Decode(cert)
+			return tls.ConnectionState{PeerCertificates: []*x509.Certificate{crypt.Must(x509.ParseCertificate(block.Bytes))}}
+		}
+		old, foreign := presenting(ca, time.Minute), presenting(mustCA(t, domain), time.Minute)
+		time.Sleep(2 * time.Minute)
+		if own.BrokerTLS("vault1").VerifyConnection(old) == nil || own.BrokerTLS("vault3").VerifyConnection(foreign) == nil {
+			t.Error("an expired certificate is accepted")
+		}
+		if err := own.BrokerTLS("vault2").VerifyConnection(presenting(ca, time.Hour)); err != nil {
+			t.Error(err)
+		}
+		got := lists.Map(own.Expiries()[1:], func(e Expiry) string { return e.Owner() + " " + e.State() })
+		if want := []string{"broker vault1 ended", "broker vault2 good"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
 }

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"math"
+	"time"
 )
 
 // ForRootKeys returns the same identity for the exchange of root-key shares, and for nothing else: it accepts a peer's
@@ -130,17 +132,21 @@ func (i *Identity) ServiceTLS(host string, checkName func(leaf *x509.Certificate
 		GetClientCertificate: i.getClientCertificate,
 		InsecureSkipVerify:   true, // VerifyConnection checks the chain and the host, with the current CAs
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if err := VerifyChain(i.source.current.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
-				return err
+			verify := func(grace time.Duration) error {
+				if err := VerifyChain(i.source.current.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, grace); err != nil {
+					return err
+				}
+				if err := checkName(cs.PeerCertificates[0]); err != nil {
+					return fmt.Errorf("%w: %w", ErrWrongPeer, err)
+				}
+				return nil
 			}
-			leaf := cs.PeerCertificates[0]
-			if err := checkName(leaf); err != nil {
-				return fmt.Errorf("%w: %w", ErrWrongPeer, err)
+			err := verify(0)
+			// A certificate whose only fault is its expiry is refused, but noted, so that status can name the cause.
+			if err == nil || verify(math.MaxInt64) == nil {
+				i.source.noteService(host, cs.PeerCertificates[0])
 			}
-			if id, err := certID(leaf); err == nil { // brokers may have certificates without one
-				i.source.notePeer(id, cs)
-			}
-			return nil
+			return err
 		},
 	}
 }

@@ -17,6 +17,13 @@ func describe(findings []*Finding, since map[findingKey]time.Time) []dsv.Finding
 	for _, f := range findings {
 		present[f.Kind] = f
 	}
+	for _, f := range findings {
+		for _, k := range f.explains {
+			if effect := present[k]; effect != nil {
+				present[k] = effect.DueTo(f.Kind)
+			}
+		}
+	}
 	worst := map[*Kind]Severity{} // by root cause
 	for k := range present {
 		root := rootCause(k, present)

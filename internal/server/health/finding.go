@@ -3,6 +3,7 @@ package health
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -128,11 +129,19 @@ type Finding struct {
 	Kind  *Kind
 	Cause error
 
-	subject string
-	plural  string
-	next    string
-	alarm   bool
-	dueTo   *Kind
+	subject  string
+	plural   string
+	next     string
+	alarm    bool
+	dueTo    *Kind
+	explains []*Kind
+}
+
+// Explaining returns a copy of f that is the cause of all findings of the given kinds. It is the counterpart of DueTo,
+// for a cause that is found apart from its effects.
+func (f Finding) Explaining(effects ...*Kind) *Finding {
+	f.explains = slices.Concat(f.explains, effects)
+	return &f
 }
 
 // DueTo returns a copy of f with a known cause. While that cause is present, it takes precedence over those in

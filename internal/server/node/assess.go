@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -36,9 +37,10 @@ func (n *Node) assessment() []dsv.Finding {
 	return n.start.assessment.Update(now, append(n.backgroundFindings(), f))
 }
 
-// backgroundFindings returns the findings that background work has raised, whether the node is sealed or not.
+// backgroundFindings returns the findings about certificates and those that background work has raised, whether the
+// node is sealed or not.
 func (n *Node) backgroundFindings() []*health.Finding {
-	found := n.alarms.All()
+	found := slices.Concat(n.alarms.All(), n.certificateFindings())
 	if o := n.opened.Load(); o != nil {
 		if topics := o.log.GoneTopics(); topics != "" {
 			found = append(found, health.TopicsGone.Because(errLogGone(topics)))

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -150,12 +149,6 @@ func (n *Node) findings() []*health.Finding {
 	if waiting := n.aliveMembers(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(waiting) > 0 {
 		found = append(found, replica.EmptyDisk(n.cfg.Quorum.K, waiting...))
 	}
-	for _, expiry := range n.certificateExpiries() {
-		if warning := expiry.Warning(); warning != "" {
-			plural := "the certificates of %s are valid only until " + expiry.At.UTC().Format(time.DateOnly)
-			found = append(found, health.CertificateExpires.Because(errors.New(warning)).About(expiry.Subject, plural))
-		}
-	}
 	if f := n.startObstacle(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
@@ -214,10 +207,4 @@ func (n *Node) mayReportInSync() bool {
 func (n *Node) diskless() bool {
 	o := n.opened.Load()
 	return o != nil && !n.key.rotating.Load() && o.store.Gone()
-}
-
-// certificateExpiries returns when certificates expire: those of this node, and those that other processes have
-// presented to it in the last minutes.
-func (n *Node) certificateExpiries() []identity.Expiry {
-	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Expiries)...)
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
@@ -105,7 +106,7 @@ func (p nodeView) Certificates() []dsv.Certificate {
 	for _, expiry := range p.n.certificateExpiries() {
 		all = append(all, dsv.Certificate{Subject: expiry.Subject, Expires: dsv.Time{Time: expiry.At}})
 	}
-	return all
+	return slices.Compact(all) // The brokers usually share one certificate.
 }
 
 func (p nodeView) Self() dsv.MemberStatus {
