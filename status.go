@@ -145,6 +145,17 @@ type LogStatus struct {
 	// RestsOnService lists the guarantees that depend on a managed Kafka, because that service fixes settings of the
 	// topics.
 	RestsOnService []string `json:"rests_on_service,omitempty"`
+
+	// Disks lists the disks of the brokers that report them.
+	Disks []BrokerDisk `json:"disks,omitempty"`
+}
+
+// BrokerDisk is the disk of a Kafka broker, as the broker last reported it.
+type BrokerDisk struct {
+	Broker int32  `json:"broker"` // its id in Kafka
+	Host   string `json:"host"`
+	Free   int64  `json:"free_bytes"`
+	Size   int64  `json:"size_bytes"`
 }
 
 // PartitionStatus is one partition of the log on the node that answered.

@@ -118,7 +118,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'A certificate expires in {{ $value | humanizeDuration }}. The cluster may stop serving then.'
+          summary: 'A certificate expires in {{ $value | humanizeDuration }}. The cluster may stop serving then. dsvctl status names the cure.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvcertificateends
       - alert: DSVNodeDown
         expr: up{job="dsv"} == 0 and on (job, cluster) sum by (job, cluster) (up{job="dsv"}) >= 2
@@ -169,6 +169,13 @@ groups:
         annotations:
           summary: 'A Kafka broker is off or behind. Writes may stop if one more is.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvbrokersoutofsync
+      - alert: DSVBrokerDiskLow
+        expr: group by (job, cluster) (dsv_finding{id="broker-disk-low"} == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The disk of a Kafka broker fills up, and dsvctl status names it. A broker stops when its disk is full.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvbrokerdisklow
       - alert: DSVDiskLow
         expr: min by (job, cluster, instance) (dsv_disk_free_bytes >= 0 and dsv_disk_free_bytes < 2 * dsv_disk_floor_bytes)
         for: 5m

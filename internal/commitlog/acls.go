@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
-// ACL is a Kafka access rule for topics.
+// ACL is a Kafka access rule for topics or for the cluster.
 type ACL kadm.DescribedACL
 
 func (a ACL) String() string {
@@ -28,11 +28,18 @@ func (a ACL) String() string {
 
 // covers reports whether the rule applies to some topic with a prefix.
 func (a ACL) covers(prefix string) bool {
+	if a.Type != kmsg.ACLResourceTypeTopic {
+		return false
+	}
 	wider := a.Pattern == kadm.ACLPatternPrefixed && strings.HasPrefix(prefix, a.Name)
 	return a.Name == "*" || wider || strings.HasPrefix(a.Name, prefix)
 }
 
-// nodeACLs returns the rights that the nodes need on the topics of all generations.
+// clusterResource is the name of the whole cluster in an ACL.
+const clusterResource = "kafka-cluster"
+
+// nodeACLs returns the rights that the nodes need on the topics of all generations, and the right to see how full the
+// brokers' disks are. That one also shows the ACLs, but no record.
 func nodeACLs(node, prefix string) []ACL {
 	allow := func(op kadm.ACLOperation, topics string) ACL {
 		return ACL{
@@ -49,14 +56,17 @@ func nodeACLs(node, prefix string) []ACL {
 	for _, right := range neededRights {
 		all = append(all, allow(right.op, prefix))
 	}
-	return append(all, allow(kadm.OpDelete, prefix+"log"))
+	seeDisks := allow(kadm.OpDescribe, clusterResource)
+	seeDisks.Type = kmsg.ACLResourceTypeCluster
+	seeDisks.Pattern = kadm.ACLPatternLiteral
+	return append(all, allow(kadm.OpDelete, prefix+"log"), seeDisks)
 }
 
 // RepairACLs gives the principal node exactly the rights of a node on the cluster's topics, and the principals in
-// others none. It returns the ACLs that it has created and deleted. It leaves alone the ACLs of other principals and
-// topics, and does nothing if the brokers have no authorizer.
+// others none. It also lets node describe the cluster. It returns the ACLs that it has created and deleted. It leaves
+// alone the ACLs of other principals and topics, and does nothing if the brokers have no authorizer.
 func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (created, deleted []ACL, _ error) {
-	found, err := a.topicACLs(ctx)
+	found, err := a.listACLs(ctx)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil, nil
 	}
@@ -81,8 +91,8 @@ func (a *Admin) RepairACLs(ctx context.Context, node string, others ...string) (
 	return missing, surplus, nil
 }
 
-func (a *Admin) topicACLs(ctx context.Context) ([]ACL, error) {
-	all := kadm.NewACLs().Topics().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny)
+func (a *Admin) listACLs(ctx context.Context) ([]ACL, error) {
+	all := kadm.NewACLs().AnyResource().ResourcePatternType(kadm.ACLPatternAny).Operations(kadm.OpAny)
 	results, err := kadm.NewClient(a.client).DescribeACLs(ctx, all.Allow().AllowHosts().Deny().DenyHosts())
 	var found []ACL
 	for _, result := range results {

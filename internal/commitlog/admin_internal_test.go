@@ -86,12 +86,13 @@ func TestRepairACLs(t *testing.T) {
 	}
 
 	created, deleted, err := admin.RepairACLs(t.Context(), "User:node", "User:keeper")
-	if err != nil || len(created) != 3 || len(deleted) != len(harmful) {
+	if err != nil || len(created) != 4 || len(deleted) != len(harmful) {
 		t.Errorf("created %v, deleted %v: %v", created, deleted, err)
 	}
-	got := slices.Sorted(slices.Values(lists.Map(crypt.Must(admin.topicACLs(t.Context())), ACL.String)))
+	got := slices.Sorted(slices.Values(lists.Map(crypt.Must(admin.listACLs(t.Context())), ACL.String)))
 	want := []string{
 		`ALLOW DELETE on "prod.log*" for "User:node"`,
+		`ALLOW DESCRIBE on "kafka-cluster" for "User:node"`,
 		`ALLOW DESCRIBE_CONFIGS on "prod.*" for "User:node"`,
 		`ALLOW READ on "other.*" for "User:node"`,
 		`ALLOW READ on "prod.*" for "User:exporter"`,

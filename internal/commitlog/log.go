@@ -37,6 +37,7 @@ type Log struct {
 	configProblem atomic.Value // see ConfigProblem
 	replicas      atomic.Value // see Replicas
 	reliances     atomic.Value // see Reliances
+	disks         atomic.Value // see Disks
 	decompressor  decompressor
 	breaker       *breaker
 	health        health
@@ -112,6 +113,9 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 	l.health.start(st)
 	l.work.Go(l.probe)
 	l.work.Go(l.watchTopics)
+	if !st.embedded { // The embedded broker makes up its figures.
+		l.work.Go(l.watchDisks)
+	}
 	if slices.ContainsFunc(st.replicas, func(set ReplicaSet) bool { return set.Size() > 1 }) {
 		l.work.Go(l.watchReplicas)
 	}

@@ -163,7 +163,7 @@ func (t *Topology) AllowNodes(ctx context.Context, cfg commitlog.Config, printf 
 	}
 	created, deleted, err := admin.RepairACLs(ctx, nodePrincipal, keeperPrincipal, anyPrincipal)
 	if len(created) > 0 {
-		printf("log   ACLs let the nodes read and write the topics %s.*, and delete old records", t.TopicPrefix())
+		printf("log   ACLs let the nodes read and write the topics %s.*, delete old records, and watch the brokers' disks", t.TopicPrefix())
 	}
 	for _, acl := range deleted {
 		printf("log   deleted the ACL %s", acl)

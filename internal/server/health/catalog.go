@@ -173,6 +173,8 @@ var (
 	TopicsChanged = define("topics-changed", Degraded, "runbooks/topics-changed", noEffect)
 	// BrokersOutOfSync means that some brokers are off, or lack records.
 	BrokersOutOfSync = define("brokers-out-of-sync", Warning, "runbooks/kafka-down", noEffect)
+	// BrokerDiskLow means that little space is left on the disk of a broker.
+	BrokerDiskLow = define("broker-disk-low", Warning, "runbooks/disk-full", noEffect)
 	// LogClockAhead means that the log has records that are dated in the future.
 	LogClockAhead = define("log-clock-ahead", Warning, "runbooks/clock-skew", noEffect)
 )

@@ -47,6 +47,7 @@ func init() {
 	setNextStep("Ask again in a minute. If it stays, check the load of that node and of Kafka.",
 		Lagging, MemberSlow, MemberUnsure)
 	setNextStep("Start the brokers that are down, and stop no other.", BrokersOutOfSync)
+	setNextStep("Make room on that disk, but delete none of Kafka's files.", BrokerDiskLow)
 	setNextStep("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)
 	setNextStep("Check the time service on the nodes and the brokers.", ClockSkew)
 	setNextStep("Start the nodes that are down.", HoldersUnconfirmed, NoWriteQuorum)
@@ -63,7 +64,7 @@ func init() {
 	setNextStep("Move the node's store to a disk or a database.", StoreInMemory)
 	setNextStep("Delete the old store, then restart the node.", RetiredStoreRemains)
 	setNextStep("Find out whether a second process runs with this node's identity.", KeeperAlarm)
-	setNextStep("Run dsvctl certs renew --dir DIR, with --push if SSH reaches the machines.", CertificateExpires)
+	setNextStep("Run dsvctl certs renew --dir DIR --push. Without SSH, or with other brokers than dsv-kafka, follow the runbook.", CertificateExpires)
 	setNextStep("Correct the file that the node's log names, before the node restarts.", FileRefused)
 	setNextStep("Give the audit log more room.", AuditDropping)
 	setNextStep("Keep that node's disk until its audit records are copied.", AuditUncopied)

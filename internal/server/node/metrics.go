@@ -2,7 +2,10 @@ package node
 
 import (
 	"math"
+	"slices"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/health"
@@ -39,6 +42,8 @@ func (n *Node) metrics(add api.AddMetric) {
 		o.log.ConfigProblem() != "")
 	count("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.",
 		int64(len(o.log.OutOfSync())))
+	count("dsv_log_broker_disk_free_bytes", "Free space of the Kafka broker that has the least; -1 if none reports it.",
+		leastFree(o.log.Disks()))
 	count("dsv_settings_revision",
 		"How far this node has applied the changes of tokens. Nodes differ only while one is behind.",
 		int64(o.rep.Partitions.Tokens().Revision()))
@@ -73,4 +78,12 @@ func (n *Node) metrics(add api.AddMetric) {
 	}
 	add("dsv_certificate_end_timestamp_seconds",
 		"When the first of the certificates ends that this node shows and sees, in Unix time.", firstExpiry, nil)
+}
+
+// leastFree returns the smallest free space of the disks, or -1 if there are none.
+func leastFree(disks []dsv.BrokerDisk) int64 {
+	if len(disks) == 0 {
+		return -1
+	}
+	return slices.Min(lists.Map(disks, func(d dsv.BrokerDisk) int64 { return d.Free }))
 }

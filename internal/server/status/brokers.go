@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -80,4 +81,17 @@ func (b brokerMap) neededAt(addr string) *health.Finding {
 		}
 	}
 	return nil
+}
+
+// maxBrokerReserve caps the free space below which a broker's disk is low, since a fifth of a large disk is plenty.
+const maxBrokerReserve = 10 << 30
+
+// brokerDiskLow returns the finding about a disk of which less than a fifth is free, or nil.
+func brokerDiskLow(d dsv.BrokerDisk) *health.Finding {
+	if d.Free >= min(d.Size/5, maxBrokerReserve) {
+		return nil
+	}
+	return health.BrokerDiskLow.Newf("the disk of Kafka broker %d on %s fills up: %d of %d MiB are free, "+
+		"and the broker stops when it is full", d.Broker, d.Host, d.Free>>20, d.Size>>20).
+		About(fmt.Sprint("broker ", d.Broker), "")
 }

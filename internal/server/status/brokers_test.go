@@ -55,3 +55,26 @@ func TestBrokersCountForMachinesAndZones(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokerDiskLow(t *testing.T) {
+	const gib = 1 << 30
+	for _, tt := range []struct {
+		free, size int64
+		low        bool
+	}{
+		{5 * gib, 20 * gib, false},
+		{3 * gib, 20 * gib, true},
+		{0, 20 * gib, true},
+		{60 << 20, 64 << 20, false},
+		{50 * gib, 1000 * gib, false},
+		{9 * gib, 1000 * gib, true},
+	} {
+		f := brokerDiskLow(dsv.BrokerDisk{Broker: 2, Host: "vault2", Free: tt.free, Size: tt.size})
+		if (f != nil) != tt.low {
+			t.Errorf("%d of %d bytes are free: got %v", tt.free, tt.size, f)
+		}
+		if f != nil && f.Kind.Severity().State() != dsv.Healthy {
+			t.Errorf("%v changes the exit code of status", f)
+		}
+	}
+}

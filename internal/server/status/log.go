@@ -41,6 +41,9 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 			"writes may stop if one more does, so stop no other broker now", ids))
 	}
 
+	r.st.Log.Disks = log.Disks()
+	r.add(lists.Map(r.st.Log.Disks, brokerDiskLow)...)
+
 	stats := log.Stats()
 	r.st.Log.Available = !log.Down()
 	r.st.Log.RestsOnService = lists.Map(log.Reliances(), commitlog.Reliance.String)

@@ -184,6 +184,9 @@ func logLine(w io.Writer, s dsv.Status) {
 	}
 	output.Row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  skipped %d  level %d",
 		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), output.FormatCount(s.Log.Records), output.FormatCount(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
+	for _, d := range s.Log.Disks {
+		output.Row(w, fmt.Sprintf("  broker %d on %s has %s of %s free", d.Broker, d.Host, mebibytes(d.Free), mebibytes(d.Size)))
+	}
 	for _, promise := range s.Log.RestsOnService {
 		output.Row(w, "  "+promise)
 	}
