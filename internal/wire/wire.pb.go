@@ -1175,6 +1175,7 @@ type Info struct {
 	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.MembershipHash
 	BackupCoverage   []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`         // of that backup, see recovery.Header
 	BackupProtection uint64                 `protobuf:"fixed64,63,opt,name=backup_protection,json=backupProtection,proto3" json:"backup_protection,omitempty"` // of that backup, see recovery.ProtectionHash; 0 from release 0.4
+	BackupOutdated   bool                   `protobuf:"varint,64,opt,name=backup_outdated,json=backupOutdated,proto3" json:"backup_outdated,omitempty"`        // its keys or the CONFIG have changed since that backup; releases up to 0.5 leave it out
 	Notes            *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                                 // its newest note, if it has one
 	Repairing        bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                        // it has shards that are due for repair, or has yet to check its shards
 	ThroughPeers     bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`              // it does not read Kafka, and keeps up by pulling
@@ -1477,6 +1478,13 @@ func (x *Info) GetBackupProtection() uint64 {
 		return x.BackupProtection
 	}
 	return 0
+}
+
+func (x *Info) GetBackupOutdated() bool {
+	if x != nil {
+		return x.BackupOutdated
+	}
+	return false
 }
 
 func (x *Info) GetNotes() *NoteCursor {
@@ -3131,8 +3139,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xe3\n" +
-	"\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x8c\v\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12%\n" +
 	"\x0emissing_shards\x18\x02 \x01(\x03R\rmissingShards\x12\x16\n" +
@@ -3181,7 +3188,8 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"backup_era\x18= \x01(\x06R\tbackupEra\x12'\n" +
 	"\x0fbackup_coverage\x18> \x01(\fR\x0ebackupCoverage\x12+\n" +
-	"\x11backup_protection\x18? \x01(\x06R\x10backupProtection\x12-\n" +
+	"\x11backup_protection\x18? \x01(\x06R\x10backupProtection\x12'\n" +
+	"\x0fbackup_outdated\x18@ \x01(\bR\x0ebackupOutdated\x12-\n" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\x12\x1c\n" +
 	"\trepairing\x18P \x01(\bR\trepairing\x12#\n" +
 	"\rthrough_peers\x18Q \x01(\bR\fthroughPeers\x12\x16\n" +
