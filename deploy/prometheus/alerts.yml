@@ -197,6 +197,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has dropped audit records before their time.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvauditdropping
+      - alert: DSVAuditCheckFailed
+        expr: group by (job, cluster) (dsv_finding{id="audit-check-failed"} == 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The daily check has found audit records changed or missing.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/reference/alerts.md#dsvauditcheckfailed
       - alert: DSVBackupOld
         expr: group by (job, cluster) (dsv_finding{id="backup-old"} == 1)
         for: 5m

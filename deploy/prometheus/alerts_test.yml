@@ -402,6 +402,17 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 8m, exp_samples: []}
       - {<<: *firing, eval_time: 12m, exp_samples: [{labels: '{alertname="DSVAuditDropping"}', value: 1}]}
+  - name: the daily check finds changed audit records
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_finding{job="dsv", instance="n1", id="audit-check-failed", severity="warning"}', values: 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 4m, exp_samples: []}
+      - {<<: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="DSVAuditCheckFailed"}', value: 1}]}
   - name: backups have stopped
     interval: 1m
     input_series:

@@ -30,9 +30,10 @@ var ErrNoCopy = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "this node has no copy
 
 // Serve answers a query about the audit records that this node has, for a caller who may see those in scope.
 func (l *Log) Serve(ctx context.Context, cluster Cluster, scope Scope, q *auditpb.Request) (*auditpb.Response, error) {
-	needsAll := q.GetCheck() != nil || q.GetWitnessed() != nil
-	needsCaller := q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
-	if needsCaller && len(scope.trees) == 0 || needsAll && !scope.All() {
+	// A check is answered with counts and with hashes of encrypted records, so a member needs no caller for its own.
+	isCheck := q.GetCheck() != nil || q.GetWitnessed() != nil
+	needsCaller := !isCheck && q.GetOwnHead() == nil && q.GetInventory() == nil && q.GetPart() == nil
+	if needsCaller && len(scope.trees) == 0 {
 		return nil, auth.ErrDenied
 	}
 	if l == nil || l.writer.chain.Load() == nil {

@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // AuditConfig configures the audit log, which is always on. Its files are in audit/ in the data directory.
 type AuditConfig struct {
@@ -15,7 +18,12 @@ type AuditConfig struct {
 	// Give a shard only when its record is on the disk. Otherwise a power cut can lose the records of the last
 	// second.
 	Sync bool `yaml:"sync,omitempty"`
+	// How often the node checks the records of all members, as `dsvctl audit verify` does: 1s to 30 days. Default: 24h.
+	VerifyEvery time.Duration `yaml:"verify_every,omitempty"`
 }
+
+// VerifyInterval returns VerifyEvery, or its default.
+func (a AuditConfig) VerifyInterval() time.Duration { return cmp.Or(a.VerifyEvery, 24*time.Hour) }
 
 func defaultAudit() AuditConfig {
 	return AuditConfig{Keep: 90 * 24 * time.Hour, MaxBytes: 4 << 30, ReserveBytes: 64 << 20}
@@ -23,5 +31,6 @@ func defaultAudit() AuditConfig {
 
 func checkAudit(f *Faults, a AuditConfig) {
 	between(f, "audit.keep", a.Keep, time.Hour, 10*365*24*time.Hour)
+	between(f, "audit.verify_every", a.VerifyInterval(), time.Second, 30*24*time.Hour)
 	between(f, "audit.max_bytes", a.MaxBytes, 4<<20, 64<<30)
 }

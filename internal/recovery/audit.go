@@ -24,10 +24,13 @@ func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 		return
 	}
 	e.Address, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
-	if refusal == nil {
-		e.Caller = audit.AuthorCaller(q.Author)
-	} else {
+	switch {
+	case refusal != nil:
 		e.Outcome = dsv.CodeDenied
+	case q.Author == JobAuthor:
+		e.Caller = audit.NamedCaller(JobAuthor, string(s.Backup.Node))
+	default:
+		e.Caller = audit.AuthorCaller(q.Author)
 	}
 	if s != nil {
 		_ = s.Audit.Record(e)

@@ -23,7 +23,7 @@ type Client struct {
 	API     string // host:port
 	TLS     *tls.Config
 	Cluster string // id
-	Author  string // auth.Operator, or the id of a token that may take backups
+	Author  string // auth.Operator, JobAuthor, or the id of a token that may take backups
 	Key     ed25519.PrivateKey
 	// Member is the member key whose possession the node must prove, except for a backup. The certificate alone is not
 	// enough, since anybody with the CA's key can issue one.
@@ -211,8 +211,8 @@ func (n *Client) connect(ctx context.Context, q request) (*clientConn, error) {
 	return conn, nil
 }
 
-// send signs and sends q, and verifies that the peer has the key of n.Member. For a backup it leaves that to Backup,
-// which takes the key from the backup's header.
+// send signs and sends q, and verifies that the peer has the key of n.Member. A backup job does not know that key, so
+// Backup takes it from the backup's header.
 func (n *Client) send(conn *clientConn, q request) error {
 	fields, err := q.signedFields(conn.Conn)
 	if err != nil {
@@ -235,7 +235,7 @@ func (n *Client) send(conn *clientConn, q request) error {
 	conn.proves = func(memberKey []byte) bool {
 		return proof.Verify(memberKey, signature, proof.Answer, n.Cluster, fields...)
 	}
-	if q.Want != wantBackup && !conn.proves(n.Member) {
+	if !q.isForBackups() && !conn.proves(n.Member) {
 		return ErrUnproven
 	}
 	return nil

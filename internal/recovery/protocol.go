@@ -24,7 +24,7 @@ const transferTimeout = 10 * time.Minute
 type request struct {
 	Want      string        `json:"want"` // a want constant, or Snapshot, Tail or Shards
 	Partition dsv.Partition `json:"partition"`
-	Author    string        `json:"author"`    // auth.Operator, or for a backup the id of a token
+	Author    string        `json:"author"`    // auth.Operator, or for a backup JobAuthor or the id of a token
 	Signature []byte        `json:"signature"` // of signedFields
 	Prove     bool          `json:"prove"`     // asks for a proof.Answer, which is empty while the store is not open
 	Fresh     bool          `json:"fresh"`     // see Client.FreshReport
@@ -32,11 +32,17 @@ type request struct {
 	Generation int  `json:"generation"` // see Client.NextLog and Client.Leave
 	Closing    bool `json:"closing"`    // see Client.MayClose
 	Leave      bool `json:"leave"`      // see Client.Leave
+
+	Newest time.Time `json:"newest,omitzero"` // see Client.Advise
 }
+
+// isForBackups reports whether the right to make backups is enough for the request.
+func (q *request) isForBackups() bool { return q.Want == wantBackup || q.Want == wantAdvice }
 
 const (
 	wantReport  = "report"
 	wantBackup  = "backup"
+	wantAdvice  = "advice"  // see Client.Advise
 	wantBrokers = "brokers" // the Kafka on which the node would look for a rebuilt log
 	wantAudit   = "audit"   // see Client.HandOverAudit
 	wantClose   = "close"   // close the log with the CONFIG in the next frame
@@ -60,6 +66,8 @@ func (q *request) signedFields(conn *tls.Conn) ([][]byte, error) {
 // ErrStoreNotOpen is the answer of a node that is starting or sealed.
 var ErrStoreNotOpen = errors.New("the node has not opened its store yet, or cannot: its /readyz?verbose says why")
 
+var errNotServing = errors.New("this node does not serve yet: dsvctl status says why")
+
 // These errors cross the wire as their texts. The texts are therefore part of the protocol, and must not change.
 var (
 	// ErrEmptyNode is the answer of a node with an empty disk.
@@ -67,6 +75,8 @@ var (
 	// ErrOperatorKey is the answer of a node on which the operator's key was replaced, or is not active yet.
 	ErrOperatorKey = errors.New("this is not signed by an operator key that this node accepts: " +
 		"if it was off while that key was made, use the other one")
+	// errNeedsOperator is also the answer to a token that asks for something which the node does not know.
+	errNeedsOperator = errors.New("this needs an operator key")
 )
 
 // decodeError turns Report.Error into an error, so that no caller has to compare texts.
@@ -78,6 +88,8 @@ func decodeError(text string) error {
 		return ErrEmptyNode
 	case ErrOperatorKey.Error():
 		return ErrOperatorKey
+	case errNeedsOperator.Error():
+		return errNeedsOperator
 	}
 	return fmt.Errorf("it says %#q", text) // The quotes keep a hostile node from posing as the tool's own advice.
 }

@@ -19,12 +19,15 @@ import (
 // ignore it.
 const receipt = "stored"
 
+// receiptTimeout leaves a job the time to read a large backup back.
+const receiptTimeout = time.Hour
+
 // awaitReceipt ends the stream of a backup, and calls Source.Stored if the client confirms it.
 func (s *Source) awaitReceipt(conn *tls.Conn, h Header) {
 	if s.Stored == nil || conn.CloseWrite() != nil {
 		return
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(transferTimeout))
+	_ = conn.SetReadDeadline(time.Now().Add(receiptTimeout))
 	frame, err := readFrame(conn, maxRequest)
 	if err == nil && string(frame) == receipt {
 		s.Stored(h)
@@ -43,6 +46,14 @@ func MembershipHash(conf meta.Config) uint64 {
 func ProtectionHash(conf meta.Config) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%q", []string(conf.Protected))
+	return h.Sum64()
+}
+
+// KeysHash is equal for the backups of one node that have the same CONFIG, root key and key custodians. shares are
+// those of Header.Shares. After any change of these, the node needs a new backup.
+func KeysHash(conf meta.Config, shares []byte) uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%d %x", conf.Epoch, shares)
 	return h.Sum64()
 }
 

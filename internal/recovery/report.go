@@ -54,6 +54,8 @@ type Report struct {
 	// MissingKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
 	MissingKeepers int `json:"lacks_keepers"`
 
+	Advice Advice `json:"advice,omitzero"` // see Client.Advise
+
 	// Clock is the node's time when it sent the report, in microseconds. Earlier versions leave it 0.
 	Clock int64 `json:"clock_us,omitempty"`
 	// ClockLead is how far Clock was ahead of the receiver's clock.

@@ -43,7 +43,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 			return
 		}
 	}
-	authorize := func() error { return from.authorize(q, fields) }
+	authorize := func() error { return from.authorize(conn, q, fields) }
 	err = authorize()
 	from.recordAudit(conn, q, err)
 	if err != nil {
@@ -61,19 +61,21 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 }
 
-// authorize verifies the signature of q over fields. An active operator key may ask for anything, and a
-// token with the verb backup or admin only for a backup.
-func (s *Source) authorize(q *request, fields [][]byte) error {
+// authorize verifies the signature of q over fields. An active operator key may ask for anything. The node's own
+// backup job, and a token with the verb backup or admin, may ask only for backups.
+func (s *Source) authorize(conn *tls.Conn, q *request, fields [][]byte) error {
 	if s == nil {
 		return ErrStoreNotOpen
 	}
 	signedBy := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
 	if q.Author != auth.Operator {
-		if q.Want != wantBackup {
-			return errors.New("this needs an operator key")
-		}
-		if s.Replica == nil {
-			return errors.New("this node does not serve yet: dsvctl status says why")
+		switch {
+		case !q.isForBackups():
+			return errNeedsOperator
+		case s.Replica == nil:
+			return errNotServing
+		case q.Author == JobAuthor:
+			return s.verifyJob(conn, signedBy)
 		}
 		return s.Replica.VerifyBackup(q.Author, signedBy)
 	}
@@ -114,6 +116,9 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 		return writeReport(conn, r, err)
 	case wantBrokers:
 		r, err := s.Host.NextLog(q.Generation)
+		return writeReport(conn, r, err)
+	case wantAdvice:
+		r, err := s.advise(q)
 		return writeReport(conn, r, err)
 	case wantAudit:
 		return writeReport(conn, Report{Missing: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)

@@ -29,7 +29,8 @@ const (
 	Timeout = 5 * time.Minute
 )
 
-// Config configures a Query. All fields but the two times are required.
+// Config configures a Query. All fields but the two times are required, except that Verify needs only Cluster,
+// ClusterID and Keep.
 type Config struct {
 	Cluster   audit.Cluster // queries on behalf of the caller
 	Scope     audit.Scope   // of the caller

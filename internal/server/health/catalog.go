@@ -157,6 +157,8 @@ var (
 	AuditUncopied = define("audit-uncopied", Warning, "runbooks/audit-uncopied", noEffect)
 	// AuditDropping means that audit records are gone before their time.
 	AuditDropping = define("audit-dropping", Warning, "runbooks/audit-dropping", noEffect)
+	// AuditCheckFailed means that the node's regular check of all audit logs has found a problem in the last days.
+	AuditCheckFailed = define("audit-check-failed", Warning, "runbooks/audit-chain-broken", noEffect)
 	// IssuerKeys means that the node could not get the keys of an issuer at its last try.
 	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
 	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and is still valid.

@@ -66,6 +66,7 @@ func init() {
 	setNextStep("Run dsvctl certs renew --dir DIR, with --push if SSH reaches the machines.", CertificateExpires)
 	setNextStep("Correct the file that the node's log names, before the node restarts.", FileRefused)
 	setNextStep("Give the audit log more room.", AuditDropping)
+	setNextStep("Export the audit log, and then run dsvctl audit verify.", AuditCheckFailed)
 	setNextStep("Keep that node's disk until its audit records are copied.", AuditUncopied)
 	setNextStep("Check the disk and the permissions of that node's audit directory.", AuditFailing)
 	setNextStep("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
@@ -89,7 +90,7 @@ func init() {
 	setNextStep("Upgrade dsvctl, also in all backup jobs. Then run dsvctl log upgrade, once no node has to go back.", LevelBehind)
 	setNextStep("Give new values to what dsvctl secret list --stolen names.", SecretsExposed)
 	setNextStep("Ask again in a minute.", ExposureUncounted)
-	setNextStep("Run the backup job, and read why it failed. Set one up if there is none.", BackupOld)
+	setNextStep("Read in the log of the backup jobs why they fail. Set them up if there are none.", BackupOld)
 	setNextStep("Wipe its disks and its Kafka when the practice is over.", Practice)
 }
 

@@ -54,6 +54,10 @@ type storedBackup struct {
 	Coverage       []byte `json:"coverage,omitempty"` // see recovery.Header
 	// ProtectionHash is the result of recovery.ProtectionHash, or 0 if a node of release 0.4 has recorded the backup.
 	ProtectionHash uint64 `json:"protection,omitempty"`
+
+	// A node knows the following only of its own backup, and not if release 0.5 has recorded that.
+	KeysHash     uint64 `json:"keys,omitempty"`      // see recovery.KeysHash
+	StoredMicros int64  `json:"stored_us,omitempty"` // when the client confirmed the backup
 }
 
 func inFuture(t time.Time) bool { return time.Until(t) > maxBackupClockLead }
@@ -96,6 +100,20 @@ func (l *backupLedger) add(node dsv.NodeID, b storedBackup) {
 		l.content.Nodes[node] = b
 		l.markChanged()
 	}
+}
+
+// outdated reports whether the newest backup of a node has another recovery.KeysHash. A backup without one is assumed
+// to have the present one, so that the next change shows.
+func (l *backupLedger) outdated(node dsv.NodeID, keysHash uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, known := l.content.Nodes[node]
+	if known && b.KeysHash == 0 {
+		b.KeysHash = keysHash
+		l.content.Nodes[node] = b
+		l.markChanged()
+	}
+	return known && b.KeysHash != keysHash
 }
 
 // setLastTrim records the time since which max_versions has destroyed no version.
@@ -207,11 +225,29 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 
 // onBackupStored implements recovery.Source.Stored.
 func (n *Node) onBackupStored(h recovery.Header) {
-	if conf, err := h.Config(); err == nil && h.Shortfall() == "" {
-		n.backups.add(h.Node, storedBackup{
-			Micros: h.Time.UnixMicro(), MembershipHash: recovery.MembershipHash(conf), Coverage: h.Coverage, ProtectionHash: recovery.ProtectionHash(conf),
-		})
+	conf, err := h.Config()
+	if err != nil || h.Shortfall() != "" {
+		n.schedule.pause(time.Now())
+		return
 	}
+	n.backups.add(h.Node, storedBackup{
+		Micros:         h.Time.UnixMicro(),
+		MembershipHash: recovery.MembershipHash(conf),
+		Coverage:       h.Coverage,
+		ProtectionHash: recovery.ProtectionHash(conf),
+		KeysHash:       recovery.KeysHash(conf, h.Shares),
+		StoredMicros:   time.Now().UnixMicro(),
+	})
+}
+
+// backupOutdated reports whether this node's keys or the CONFIG have changed since its newest backup.
+func (n *Node) backupOutdated() bool {
+	o := n.opened.Load()
+	shares := n.custodians.shares.Load()
+	if o == nil || shares == nil || n.seal.isSet() {
+		return false
+	}
+	return n.backups.outdated(n.cfg.Node.ID, recovery.KeysHash(o.rep.Partitions.Config(), *shares))
 }
 
 func (p nodeView) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
@@ -223,6 +259,12 @@ func (p nodeView) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 	p.n.backups.setLastTrim(p.n.Replica().Shards.LastTrim())
 	conf := p.n.Replica().Partitions.Config()
 	b := p.n.backups.summary(conf)
+	for _, node := range conf.Members {
+		outdated := answers[node].GetBackupOutdated() || node == p.n.cfg.Node.ID && p.n.backupOutdated()
+		if outdated && !b.Newest[node].Before(b.Restorable) { // An older backup belongs to no set that counts.
+			b.Outdated = append(b.Outdated, node)
+		}
+	}
 	b.Practice = conf.IsPractice()
 	if !p.n.dir.memory {
 		b.MaxAge = p.n.cfg.Backup.Limit()

@@ -27,7 +27,8 @@ type custodians struct {
 	gate      *custodian.Gate // accepts the shares that custodians submit
 	logger    *slog.Logger
 
-	group   atomic.Value // a string, see activeGroup
+	group   atomic.Value           // a string, see activeGroup
+	shares  atomic.Pointer[[]byte] // the content of the share file at the last refresh, or nil
 	renewal lastError
 }
 
@@ -123,6 +124,9 @@ func (c *custodians) refresh(root *keeper.Root) {
 		c.logger.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
 	c.group.Store(custodian.ActiveGroup(c.dir.sharesFile(), root))
+	if shares, err := custodian.ReadShareFile(c.dir.sharesFile()); err == nil {
+		c.shares.Store(&shares)
+	}
 }
 
 // renew writes new shares of root, unless the present ones are for the group in groupFile.

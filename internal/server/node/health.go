@@ -166,6 +166,7 @@ func (n *Node) findings() []*health.Finding {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	found = append(found, n.exposedCredentials()...)
+	found = append(found, n.auditCheck.findings()...)
 	for _, f := range n.auditFindings() {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}

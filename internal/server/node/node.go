@@ -47,12 +47,14 @@ type Node struct {
 	opened atomic.Pointer[openedParts]
 	source atomic.Pointer[recovery.Source] // answers the recovery protocol
 
-	seal     seal
-	start    startProgress
-	backups  backupLedger
-	alarms   health.Alarms
-	stopping atomic.Bool // see Drain
-	restarts bool        // Serve runs this Node, and so can start another one after it
+	seal       seal
+	start      startProgress
+	backups    backupLedger
+	schedule   backupSchedule
+	auditCheck auditCheck
+	alarms     health.Alarms
+	stopping   atomic.Bool // see Drain
+	restarts   bool        // Serve runs this Node, and so can start another one after it
 
 	cancel    context.CancelFunc // ends the goroutines of wg; nil before Start
 	wg        sync.WaitGroup

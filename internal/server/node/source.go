@@ -25,6 +25,8 @@ func (n *Node) storeSource(o *openedParts) recovery.Source {
 		Audit:      n.audit,
 		Backups:    make(chan struct{}, maxBackups),
 		Stored:     n.onBackupStored,
+		Advise:     n.adviseBackupJob,
+		JobKeyFile: n.jobKeyFile(),
 		Backup: recovery.Backup{
 			Cluster: n.cfg.Cluster.Name,
 			Node:    n.cfg.Node.ID,

@@ -30,6 +30,7 @@ func (n *Node) describe(info *wire.Info) {
 	info.BackupUs, info.BackupEra = backup.Micros, backup.MembershipHash
 	info.BackupCoverage = backup.Coverage
 	info.BackupProtection = backup.ProtectionHash
+	info.BackupOutdated = n.backupOutdated()
 	n.describeStore(info)
 	info.Zone = n.files.zones().Of(n.cfg.Node.ID)
 	if n.creds.id != nil {

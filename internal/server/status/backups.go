@@ -1,9 +1,11 @@
 package status
 
 import (
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -13,6 +15,7 @@ type Backups struct {
 	Newest     map[dsv.NodeID]time.Time // the newest complete backup of each node
 	Restorable time.Time                // see dsv.BackupStatus
 	NoSet      bool                     // enough nodes have made backups since, but these cannot be restored together
+	Outdated   []dsv.NodeID             // the members whose keys or CONFIG have changed since their newest backup
 	MaxAge     time.Duration            // 0 if the node expects no backups
 
 	Unprotected dsv.Protected // the protected prefixes that no set of backups is known to contain
@@ -28,22 +31,34 @@ func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 		m := &r.st.Members[i]
 		m.LastBackup = dsv.Time{Time: b.Newest[m.Node]}
 	}
-	known := !b.Restorable.IsZero()
 	switch {
 	case b.Practice:
 		r.add(health.Practice.Newf("this cluster was restored for practice: dsvctl signs no change for it, and it gives no backups"))
 	case b.MaxAge == 0:
-	case known && len(b.Unprotected) > 0:
-		lacks := health.BackupOld.Newf("the newest set of backups, from %s, lacks a protected prefix: a restore may bring %v back unprotected",
-			b.Restorable.UTC().Format(time.RFC3339), b.Unprotected)
-		r.add(lacks.WithNext("Run all backup jobs now."))
-	case known && time.Since(b.Restorable) > b.MaxAge:
-		r.add(health.BackupOld.Newf("the newest complete set of backups is from %s, and backup.max_age is %v",
-			b.Restorable.UTC().Format(time.RFC3339), b.MaxAge))
-	case !known && time.Since(r.started) > b.MaxAge:
+	case b.Restorable.IsZero() && time.Since(r.started) > b.MaxAge:
 		r.add(health.BackupOld.Newf("too few backups are known to restore the cluster: that needs backups of %d nodes", r.st.K))
-	case b.NoSet:
-		noSet := health.BackupOld.Newf("the newest backups do not fit together: a restore may lose secrets that were moved or trimmed between them")
-		r.add(noSet.WithNext("Run all backup jobs again, at the same time. During an upgrade, first upgrade their nodes."))
+	default:
+		r.add(b.Problem())
 	}
+}
+
+// Problem returns what is wrong with the newest set of backups, or nil. It does not report that there never was a set.
+func (b Backups) Problem() *health.Finding {
+	const runJobs = "The jobs of dsvctl install mend that within minutes. If you have other jobs, run them all now, at the same time."
+	known := !b.Restorable.IsZero()
+	since := b.Restorable.UTC().Format(time.RFC3339)
+	switch {
+	case known && len(b.Unprotected) > 0:
+		return health.BackupOld.Newf("the newest set of backups, from %s, lacks a protected prefix: a restore may bring %v back unprotected",
+			since, b.Unprotected).WithNext(runJobs)
+	case known && time.Since(b.Restorable) > b.MaxAge:
+		return health.BackupOld.Newf("the newest complete set of backups is from %s, and backup.max_age is %v", since, b.MaxAge)
+	case b.NoSet:
+		return health.BackupOld.Newf("the newest backups do not fit together: a restore may lose secrets that were moved or trimmed between them").
+			WithNext(runJobs + " During an upgrade, first upgrade their nodes.")
+	case known && len(b.Outdated) > 0:
+		nodes := strings.Join(lists.Map(b.Outdated, func(id dsv.NodeID) string { return string(id) }), ", ")
+		return health.BackupOld.Newf("the backups of %s are from before a change of the keys, members, level or log", nodes).WithNext(runJobs)
+	}
+	return nil
 }

@@ -1,0 +1,76 @@
+package recovery
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv/internal/base/textfile"
+)
+
+const (
+	// JobAuthor is the Client.Author of the backup job on a node's own machine. No token has that id.
+	JobAuthor = "backup-job"
+	// JobKeyFile has the public key of that job, beside the node's member key. A node without it has no such job.
+	JobKeyFile = "backup-job.pub"
+)
+
+// EncodeJobKey returns the content of a JobKeyFile.
+func EncodeJobKey(key ed25519.PublicKey) []byte {
+	return []byte(base64.StdEncoding.EncodeToString(key) + "\n")
+}
+
+// Advice is a node's answer to a backup job that asks what to do.
+type Advice struct {
+	// Due says why the job is to take a backup now. It is empty if the job is not.
+	Due string `json:"due"`
+	// Set is when the oldest backup of the newest complete set began. It is zero while sets fail.
+	Set time.Time `json:"set"`
+}
+
+// Advise asks the node what its backup job is to do. newest is the time of the newest backup in the job's place.
+func (n *Client) Advise(ctx context.Context, newest time.Time) (Advice, error) {
+	r, err := n.report(ctx, request{Want: wantAdvice, Newest: newest})
+	if errors.Is(err, errNeedsOperator) {
+		return Advice{}, fmt.Errorf("%s runs release 0.5 or earlier, so this job waits for its upgrade", n.ID)
+	}
+	r.Advice.Due = printableLine(r.Advice.Due)
+	return r.Advice, err
+}
+
+// advise answers Client.Advise.
+func (s *Source) advise(q *request) (Report, error) {
+	switch {
+	case s.Replica == nil || s.Advise == nil:
+		return Report{}, errNotServing
+	case s.Replica.Config().IsPractice():
+		return Report{}, errPractice
+	}
+	return Report{Advice: s.Advise(q.Newest, s.Replica.InSync())}, nil
+}
+
+// verifyJob returns nil if the node's own backup job has signed. The key counts only on connections from the node's
+// machine, so that a copy of its disk gives no later backups.
+func (s *Source) verifyJob(conn net.Conn, signedBy func(key []byte) bool) error {
+	if !isLocal(conn) {
+		return errors.New("the key of a backup job counts only on the machine of its node")
+	}
+	text, _ := textfile.Read(s.JobKeyFile) // Without the file, no signature is accepted.
+	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	if err != nil || len(key) != ed25519.PublicKeySize || !signedBy(key) {
+		return errors.New("this is not the key of this node's backup job: run dsvctl install again")
+	}
+	return nil
+}
+
+// isLocal reports whether both ends of a connection are on one machine.
+func isLocal(conn net.Conn) bool {
+	local, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	remote, _, err := net.SplitHostPort(conn.RemoteAddr().String())
+	return err == nil && (remote == local || net.ParseIP(remote).IsLoopback())
+}

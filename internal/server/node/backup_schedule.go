@@ -1,0 +1,135 @@
+package node
+
+import (
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/server/status"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	day = 24 * time.Hour
+	// dailyBackupAt is the time of the daily backup, after midnight in UTC. dsv-backup@.timer has the same.
+	dailyBackupAt = 2 * time.Hour
+	// roundLength is how long after this node's backup that of another still belongs to the same round. It is longer
+	// than jobs take to follow a backup, so that they do not follow each other without end.
+	roundLength = 10 * time.Minute
+	// fileDateTolerance is how much earlier than its backup a file may be dated, since the job has a clock of its own.
+	fileDateTolerance = 2 * time.Minute
+
+	// After backupBurst backups within a day, the next is due only after backupPause. So neither a failing job nor a
+	// member that lies about its backups can fill the place of the backups.
+	backupBurst = 12
+	backupPause = time.Hour
+	// maxSyncWait is how long a job waits for its node to have all shards, before it takes an incomplete backup.
+	maxSyncWait = 6 * time.Hour
+)
+
+// backupFacts are what decides whether a node needs a backup.
+type backupFacts struct {
+	own        storedBackup
+	outdated   bool      // see Node.backupOutdated
+	newestFile time.Time // in the place of the job that asks
+	cluster    status.Backups
+}
+
+// reason returns why the node needs a backup now, or "". All jobs ask at the same moments, and most reasons hold for
+// all nodes at once. The last case brings the other nodes along if a reason holds for only one.
+func (f backupFacts) reason(now time.Time) string {
+	began := time.UnixMicro(f.own.Micros)
+	roundEnd := time.UnixMicro(max(f.own.Micros, f.own.StoredMicros)).Add(roundLength)
+	switch {
+	case f.own.Micros == 0 || inFuture(began):
+		return "the node has no complete backup"
+	case f.outdated:
+		return "the cluster's keys, members, level or log have changed"
+	case began.Before(now.Add(-dailyBackupAt).Truncate(day).Add(dailyBackupAt)):
+		return "the daily backup is due"
+	case f.newestFile.Before(began.Add(-fileDateTolerance)):
+		return "this place lacks the node's newest backup"
+	case f.cluster.NoSet:
+		return "the newest backups do not fit together"
+	}
+	for node, at := range f.cluster.Newest {
+		if at.After(roundEnd) && !inFuture(at) {
+			return string(node) + " has a newer backup"
+		}
+	}
+	return ""
+}
+
+// backupSchedule limits how often a node tells its job to take a backup. It is safe for concurrent use.
+type backupSchedule struct {
+	mu           sync.Mutex
+	recent       []time.Time // when backups were due within the last day
+	notBefore    time.Time
+	waitingSince time.Time // for the node to have all shards
+}
+
+// admit reports whether a backup is to be taken now. It is called each time that the job asks.
+func (s *backupSchedule) admit(now time.Time, needed, inSync bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if inSync || !needed || s.waitingSince.IsZero() {
+		s.waitingSince = now
+	}
+	if !needed || now.Before(s.notBefore) || !inSync && now.Sub(s.waitingSince) < maxSyncWait {
+		return false
+	}
+	s.waitingSince = now
+	s.recent = slices.DeleteFunc(s.recent, func(t time.Time) bool { return now.Sub(t) >= day })
+	s.recent = append(s.recent, now)
+	if len(s.recent) >= backupBurst {
+		s.notBefore = now.Add(backupPause)
+	}
+	return true
+}
+
+// pause delays the next backup after an incomplete one, whose cause seldom ends within a minute.
+func (s *backupSchedule) pause(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if next := now.Add(roundLength); next.After(s.notBefore) {
+		s.notBefore = next
+	}
+}
+
+// adviseBackupJob implements recovery.Source.Advise.
+func (n *Node) adviseBackupJob(newestFile time.Time, inSync bool) recovery.Advice {
+	answers := map[dsv.NodeID]*wire.Info{}
+	for _, m := range n.members.all() {
+		if info := n.monitor.lastInfo(m.ID); info != nil && m.ID != n.cfg.Node.ID {
+			answers[m.ID] = info
+		}
+	}
+	facts := backupFacts{
+		own:        n.backups.newestOf(n.cfg.Node.ID),
+		outdated:   n.backupOutdated(),
+		newestFile: newestFile,
+		cluster:    nodeView{n}.Backups(answers),
+	}
+	now := time.Now()
+	reason := facts.reason(now)
+	switch {
+	case n.seal.isSet():
+	case n.schedule.admit(now, reason != "", inSync):
+		return recovery.Advice{Due: reason}
+	case reason == "" && facts.cluster.Problem() == nil:
+		return recovery.Advice{Set: facts.cluster.Restorable}
+	}
+	return recovery.Advice{}
+}
+
+// jobKeyFile returns the value of recovery.Source.JobKeyFile. The configuration does not name the file, so that it
+// stays the same with and without a job, and earlier releases can read it.
+func (n *Node) jobKeyFile() string {
+	if n.cfg.Keys.Member == "" {
+		return ""
+	}
+	return filepath.Join(filepath.Dir(n.cfg.Keys.Member), recovery.JobKeyFile)
+}
