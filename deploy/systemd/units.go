@@ -3,7 +3,7 @@ package systemd
 
 import "embed"
 
-// Units has the units of a node and of a keeper.
+// Units has the units of a node, of its backup job and of a keeper.
 //
-//go:embed dsvnode.service dsvkeeper.service
+//go:embed dsvnode.service dsvkeeper.service dsv-backup-job@.service dsv-backup-job.timer
 var Units embed.FS

@@ -99,7 +99,7 @@ func TestRules(t *testing.T) {
 // systemd rates the exposure of a unit from 0 to 100.
 func TestUnitsAreHardened(t *testing.T) {
 	needTools(t)
-	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export", "dsv-backup@", "dsv-rotate", "dsv-unseal@"} {
+	for _, unit := range []string{"dsvnode", "dsvkeeper", "dsv-audit-export", "dsv-backup@", "dsv-backup-job@", "dsv-rotate", "dsv-unseal@"} {
 		out := run(t, exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", "../../deploy/systemd/"+unit+".service"))
 		if strings.Contains(out, "ignoring") {
 			t.Errorf("systemd does not understand a line:\n%s", out)

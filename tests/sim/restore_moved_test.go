@@ -156,7 +156,7 @@ func TestBackupsThatLackAMovedShardAreNoSet(t *testing.T) {
 		if !status.Backup.Restorable.IsZero() || !strings.Contains(fmt.Sprintf("%+v", status), "the newest backups do not fit together") {
 			s.t.Errorf("status does not warn: %+v", status)
 		}
-		if !strings.Contains(fmt.Sprintf("%+v", status), "Run all backup jobs again") {
+		if !strings.Contains(fmt.Sprintf("%+v", status), "run them all now") {
 			s.t.Errorf("status does not say how to get a set: %+v", status)
 		}
 		s.wantLoudLoss("one", "lost, since its move to")

@@ -40,25 +40,33 @@ type Options struct {
 	Out         string               // a directory, or s3://BUCKET[/PREFIX]
 	Together    bool                 // backups of k nodes may lie there
 	Incremental bool                 // leave out what the newest full backup there has
+	Verify      bool                 // read the file back, and keep it only if it has no damage
 	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
 }
 
 // Make copies the store of a node into a new file, and returns its name. author signs for it with key.
 func Make(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options) (string, error) {
-	i := slices.IndexFunc(c.Nodes, func(n custodian.Node) bool { return n.ID == node })
-	if i < 0 {
-		return "", dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
-	}
-	conf, err := c.TLS(node, recovery.Protocol)
+	n, err := clientOf(c, node, author, key)
 	if err != nil {
 		return "", err
 	}
-	n := recovery.Client{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
 	return o.store(ctx, c, node, n.Backup)
 }
 
+func clientOf(c *custodian.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey) (*recovery.Client, error) {
+	i := slices.IndexFunc(c.Nodes, func(n custodian.Node) bool { return n.ID == node })
+	if i < 0 {
+		return nil, dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
+	}
+	conf, err := c.TLS(node, recovery.Protocol)
+	if err != nil {
+		return nil, err
+	}
+	return &recovery.Client{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}, nil
+}
+
 func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
-	dir := strings.TrimRight(o.Out, "/") + "/"
+	dir := dirOf(o.Out)
 	p, err := storageOf(o.Out)
 	if err != nil {
 		return "", err
@@ -88,7 +96,7 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		}
 		var base recovery.Index
 		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Header)
-		return p.put(ctx, file, func(w io.Writer) error {
+		err := p.put(ctx, file, func(w io.Writer) error {
 			if err := r.Copy(w, base); err != nil {
 				return err
 			}
@@ -98,10 +106,23 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 			}
 			return o.checkSeparation(files, r.Header)
 		})
+		if err != nil || !o.Verify {
+			return err
+		}
+		return verifyWritten(ctx, p, file, cmp.Or(c.Fingerprint, c.ID)) // The node counts the backup only after this.
 	}); err != nil {
 		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
 	}
 	return file, nil
+}
+
+// verifyWritten reads a new backup back. It deletes one that fails, which would otherwise pass for the newest.
+func verifyWritten(ctx context.Context, p storage, file, fingerprint string) error {
+	_, err := Verify(ctx, file, fingerprint)
+	if err == nil {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("what was written cannot be read back: %w", err), p.remove(ctx, file))
 }
 
 // plan returns the name of a new backup that begins with stem, and what it builds on. The time in

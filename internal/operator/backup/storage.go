@@ -28,6 +28,7 @@ type storage interface {
 	open(ctx context.Context, file string) (io.ReadCloser, error)
 	// put makes a file. It appears only if write returns no error.
 	put(ctx context.Context, file string, write func(io.Writer) error) error
+	remove(ctx context.Context, file string) error
 }
 
 func storageOf(path string) (storage, error) {
@@ -82,6 +83,9 @@ func s3Client() (*minio.Client, error) {
 
 type directory struct{}
 
+// pendingPrefix begins the name of a file that is still being written, or whose command was killed.
+const pendingPrefix = ".backup-"
+
 func (directory) list(_ context.Context, dir string) (files []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -98,7 +102,7 @@ func (directory) put(_ context.Context, file string, write func(io.Writer) error
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(filepath.Dir(file), ".backup-")
+	f, err := os.CreateTemp(filepath.Dir(file), pendingPrefix)
 	if err != nil {
 		return err
 	}
@@ -115,6 +119,8 @@ func (directory) put(_ context.Context, file string, write func(io.Writer) error
 	}
 	return disk.SyncDir(filepath.Dir(file))
 }
+
+func (directory) remove(_ context.Context, file string) error { return os.Remove(file) }
 
 type bucket struct {
 	*minio.Client
@@ -161,4 +167,8 @@ func (b bucket) put(ctx context.Context, file string, write func(io.Writer) erro
 	}()
 	_, err := b.PutObject(ctx, b.name, b.key(file), r, -1, minio.PutObjectOptions{PartSize: uploadPart, SendContentMd5: true})
 	return err
+}
+
+func (b bucket) remove(ctx context.Context, file string) error {
+	return b.RemoveObject(ctx, b.name, b.key(file), minio.RemoveObjectOptions{})
 }

@@ -3,6 +3,7 @@
 package bundle
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"regexp"
@@ -67,6 +68,9 @@ type Manifest struct {
 	KeeperPort uint16 `yaml:"keeper_port,omitempty"`
 	// KafkaID is the id with which all brokers format their storage.
 	KafkaID string `yaml:"kafka_id,omitempty"`
+	// BackupJob is the job that backs up the machine's node, or nil. It is no folder of the archive, since release 0.5
+	// refuses unknown folders and skips unknown keys.
+	BackupJob *BackupJob `yaml:"backup_job,omitempty"`
 }
 
 // ValidName reports whether a bundle can have a file of this name.
@@ -88,6 +92,11 @@ func (b *Bundle) Check() error {
 		return fmt.Errorf("data_dir %q must be an absolute path of letters, digits and . _ @ + -", b.DataDir)
 	case b.Folders[Keeper] != nil && b.KeeperPort == 0:
 		return fmt.Errorf("%s lacks keeper_port", manifestFile)
+	case b.BackupJob != nil && b.Folders[Node] == nil:
+		return errors.New("it has a backup job, but no node")
+	}
+	if err := b.BackupJob.check(); err != nil {
+		return err
 	}
 	for _, role := range Roles {
 		if err := b.checkFolder(role); err != nil {

@@ -35,7 +35,7 @@ func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey) er
 	}
 	if err == nil {
 		d.Printf("log   records of level %d are in force, which %s and later versions understand", l.Found.Config.Level, l.Found.Config.Software)
-		d.Printf("Upgrade the dsvctl of each backup job, and make new backups: see docs/operate/upgrade.md")
+		d.Printf("If you run backup jobs of your own, upgrade their dsvctl: see docs/operate/upgrade.md")
 	}
 	return err
 }

@@ -51,7 +51,8 @@ type change struct {
 // that it can before it changes anything. It can be repeated, and never restarts a process.
 func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) error {
 	if b.Renewal {
-		return m.renew(ctx, b)
+		err := m.renew(ctx, b)
+		return errors.Join(err, m.renewBackupJob()) // The node may have its new CA although the renewal has failed.
 	}
 	changes, err := m.plan(b, o.Replace)
 	if err != nil {
@@ -62,6 +63,7 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 			return err
 		}
 	}
+	jobErr := m.writeBackupJob(ctx, b.BackupJob) // A faulty place for backups does not hold up the processes.
 	if m.Live {
 		if _, err := m.Run(ctx, "systemctl", "daemon-reload"); err != nil {
 			return err
@@ -91,7 +93,10 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 			}
 		}
 	}
-	return brokerErr
+	if b.BackupJob != nil && jobErr == nil && !o.NoStart {
+		jobErr = m.startBackupJob(ctx)
+	}
+	return errors.Join(brokerErr, jobErr)
 }
 
 // plan returns the changes, or the reason to make none.

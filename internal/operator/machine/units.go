@@ -40,8 +40,9 @@ func (m *Machine) program() (string, error) {
 }
 
 // UnitFiles returns the unit of a role and then its drop-ins, or nil if the machine lacks that unit.
-func (m *Machine) UnitFiles(role bundle.Role) []string {
-	unit := Services[role].Unit
+func (m *Machine) UnitFiles(role bundle.Role) []string { return m.unitFiles(Services[role].Unit) }
+
+func (m *Machine) unitFiles(unit string) []string {
 	for _, folder := range []string{unitFolder, "/usr/lib/systemd/system", "/lib/systemd/system"} {
 		if !exists(m.Path(folder, unit)) {
 			continue
@@ -92,8 +93,12 @@ func (m *Machine) writeUnit(role bundle.Role, manifest bundle.Manifest) error {
 			return err
 		}
 	}
+	return m.writeDropIn(unit, dropIn(role, manifest))
+}
+
+// writeDropIn writes the settings that a unit gets from the bundle, or removes them if there are none.
+func (m *Machine) writeDropIn(unit, settings string) error {
 	path := m.Path(unitFolder, unit+".d", dropInFile)
-	settings := dropIn(role, manifest)
 	if settings != "" {
 		return m.writePublic(path, []byte("# Written by dsvctl install. Put your own settings into another file.\n"+settings))
 	}

@@ -74,6 +74,9 @@ func (ch Change) command() string {
 	if ch.Zone != "" {
 		words = append(words, "--zone", setup.ShellWord(ch.Zone))
 	}
+	if ch.New.Backups != "" {
+		words = append(words, "--backups", setup.ShellWord(ch.New.Backups))
+	}
 	return strings.Join(words, " ")
 }
 
@@ -203,8 +206,7 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 	}
 	d.Printf("When this command has ended, give %s to the key custodians: "+
 		"they need dsvctl unseal KEY --cluster cluster.yaml once half of the nodes in their key files are gone or off.", d.Layout().CustodianCluster())
-	d.Printf("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
-		"see docs/operate/members.md", d.Dir)
+	d.Printf("Renew every other copy of %s then: see docs/operate/members.md", d.Dir)
 	if ch.Compromised {
 		d.Printf("The thief still has a certificate, the log key and maybe tokens: " +
 			"afterwards go on with step 2 of docs/runbooks/machine-stolen.md")
@@ -337,6 +339,7 @@ func dropMember(d *setup.Directory, old dsv.NodeID) (err error) {
 		return err
 	}
 	d.Printf("%s is no member any more, and its process stops; if it still runs, stop it. When dsvctl status says HEALTHY, delete its data directory, and its folder here and there: %s", old, d.Layout().Node(old))
+	d.PrintBackupWarnings()
 	return nil
 }
 

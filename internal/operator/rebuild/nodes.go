@@ -170,9 +170,6 @@ func (b *rebuild) checkNode(ctx context.Context, n *reported, generation int) er
 
 // awaitNodes waits until all nodes that have answered follow a generation of the log. That ends a restore.
 func (b *rebuild) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
-	if !b.dir.Layout().RestoreNoted(setup.PracticeNote) {
-		b.printf("Make new backups of k nodes when this command has ended: those from before cannot be mixed with later ones")
-	}
 	if b.restoring {
 		protect.PrintFingerprint(b.dir)
 	}

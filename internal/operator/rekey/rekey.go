@@ -74,7 +74,7 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 	}
 	if node == "" {
 		d.Printf("The key in force now is %s: put it into its safe, and delete it here. "+
-			"Make new backups, since the old ones bring the old key back.", path)
+			"A restore from earlier backups brings the old key back.", path)
 		d.Printf("IF SOMEBODY HAS SEEN THE OLD KEY: what was done with it stays. " +
 			"Revoke all tokens in dsvctl token list that you do not know, and see docs/runbooks/operator-key-stolen.md.")
 		d.Printf("The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: "+

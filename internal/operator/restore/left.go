@@ -15,7 +15,7 @@ func (r *Restore) printRemainingSteps(protection protect.Status) {
 			r.Files.Dir)
 		return
 	}
-	clients := fmt.Sprintf("Give all clients %s and, where needed, new tokens. Backup jobs also need %s.", r.Files.CACert(), r.Files.CustodianCluster())
+	clients := fmt.Sprintf("Give all clients %s and, where needed, new tokens. Backup jobs of your own also need %s.", r.Files.CACert(), r.Files.CustodianCluster())
 	if len(protection.Prefixes) > 0 {
 		clients += " End-to-end clients need the fingerprint " + protection.Fingerprint + "."
 	}
@@ -25,7 +25,8 @@ func (r *Restore) printRemainingSteps(protection protect.Status) {
 		"Repeat what you did after the backups: replaced operator keys first, then destroys, purges, moves and logouts.",
 		"Bring the bindings back: dsvctl access apply FILE --admin-token-file " + setup.ShellWord(r.Files.AdminToken()),
 		clients,
-		"Rotate the root keys. Then make new backups, and new copies of the cluster directory.",
+		"Rotate the root keys. Then make new copies of the cluster directory.",
+		"Check that dsvctl status shows a set of backups. Jobs for S3 need their credentials again: see docs/operate/backups.md",
 		"Check the restored passwords before you start dsvctl rotate again.",
 	} {
 		r.Printf("%d. %s", i+1, item)

@@ -134,6 +134,13 @@ func (d *Directory) archive(m Machine, manifest bundle.Manifest) ([]byte, error)
 			b.DataDir = filepath.Clean(p.dataDir)
 		}
 	}
+	if !b.Renewal {
+		job, err := d.backupJob(m.Node())
+		if err != nil {
+			return nil, err
+		}
+		b.BackupJob = job
+	}
 	return b.Encode()
 }
 

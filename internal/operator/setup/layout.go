@@ -73,6 +73,11 @@ func (l Layout) Bundle(host string) string {
 	return filepath.Join(l.Bundles(), url.PathEscape(strings.ToLower(host))+bundleExt)
 }
 
+// BackupCredentials is the file with the variables for S3 that the backup job of a node gets.
+func (l Layout) BackupCredentials(id dsv.NodeID) string {
+	return filepath.Join(l.Dir, "backups", string(id)+".env")
+}
+
 // RestoredNodes is CustodianCluster with only the nodes that begin with a backup.
 func (l Layout) RestoredNodes() string { return filepath.Join(l.Dir, "people", "restored.yaml") }
 

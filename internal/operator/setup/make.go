@@ -65,6 +65,11 @@ func (m *maker) begin() error {
 			return err
 		}
 	}
+	if old == nil {
+		if err := m.o.Topology.checkBackupSet(); err != nil {
+			return err
+		}
+	}
 	if old == nil && !m.restoring() {
 		m.dir.printChoices(&m.o.Topology)
 		if err := m.o.Topology.checkProposal(); err != nil {

@@ -37,6 +37,8 @@ func (d *Directory) PrintMachines(bundles bool) {
 			d.Printf("WARNING: %s has %d keepers, and %d keepers open any node: whoever holds this machine reads the shards on every disk or backup that he gets.", host, keepers[host], d.Topology.Keepers.Threshold)
 		}
 	}
+	d.PrintBackupWarnings()
+	d.printBackupCredentials()
 	d.Printf("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
 		filepath.Join(d.Layout().CA(), "ca.key"), d.Layout().Node(""), memberKeyFile)
 }
@@ -103,6 +105,7 @@ func (d *Directory) printBundles() {
 
 // PrintNewNode prints how to start a node that joins.
 func (d *Directory) PrintNewNode(n Node) {
+	d.printBackupCredentials()
 	if Exists(d.Layout().Bundle(n.Host)) {
 		d.Printf("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
 			n.ID, ShellWord(d.Dir), ShellWord(n.Host), d.Layout().Bundle(n.Host), d.Layout().Node(n.ID))

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
@@ -47,6 +48,8 @@ type Topology struct {
 	Keepers dsv.KeeperSet `yaml:"keepers"`
 	// Zones lists the nodes and keepers of each zone: all of them, or none.
 	Zones placement.Zones `yaml:"zones,omitempty,flow"`
+	// KeepBackups is the retention of the nodes' backup jobs. With 0, they delete nothing.
+	KeepBackups time.Duration `yaml:"keep_backups,omitempty"`
 
 	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
 	Warnings []string `yaml:"-"`
@@ -69,6 +72,8 @@ type Node struct {
 	Ports Ports `yaml:"ports"`
 	// DataDir is the data directory, relative to the node's folder. The default is data.
 	DataDir string `yaml:"data_dir"`
+	// Backups is where a job on the node's machine puts its backups: a directory there, or s3://BUCKET[/PREFIX].
+	Backups string `yaml:"backups,omitempty"`
 }
 
 // Ports are the three ports of a node.
@@ -126,6 +131,7 @@ func (t *Topology) check(f *config.Faults) {
 	t.checkNames(f)
 	t.checkAsConfig(f)
 	t.checkZones(f)
+	t.checkBackups(f)
 	if _, err := ParseProtected(t.Protected); err != nil {
 		f.Add("protected", "cannot be used: %v", err)
 	}

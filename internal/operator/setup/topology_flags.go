@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -99,4 +100,22 @@ func parseItem(text string) (flagItem, bool) {
 	}
 	port, err := parse.Int(portText, 1, math.MaxInt)
 	return flagItem{id: dsv.NodeID(id), host: host, port: int(port)}, id != "" && host != "" && err == nil
+}
+
+// SetBackups gives nodes their places from the values of `dsvctl init --backups`: each is ID=PLACE.
+func SetBackups(nodes []Node, items []string) error {
+	for _, item := range items {
+		id, place, _ := strings.Cut(strings.TrimSpace(item), "=")
+		i := slices.IndexFunc(nodes, func(n Node) bool { return string(n.ID) == id })
+		switch {
+		case place == "":
+			return dsv.Invalid("--backups", fmt.Sprintf("must be ID=PLACE,…, like n1=/mnt/site-a,n2=s3://site-b/dsv, and not %q", item))
+		case i < 0:
+			return dsv.Invalid("--backups", fmt.Sprintf("names %q, which is none of --nodes", id))
+		case nodes[i].Backups != "":
+			return dsv.Invalid("--backups", "names "+id+" twice")
+		}
+		nodes[i].Backups = place
+	}
+	return nil
 }

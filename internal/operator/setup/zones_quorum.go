@@ -95,11 +95,15 @@ func Preview(t Topology, out io.Writer) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
+	if err := t.checkBackupSet(); err != nil {
+		return err
+	}
 	d := &Directory{Topology: t, Out: out}
 	d.printChoices(&t)
 	d.printTolerance()
 	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Holders: t.firstHolders()}
 	d.printDomains("Failure domains", t.layout(conf).Assess(placement.Faults{}))
+	d.PrintBackupWarnings()
 	d.Printf("nothing was made")
 	return t.checkProposal()
 }

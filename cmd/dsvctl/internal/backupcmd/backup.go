@@ -3,6 +3,7 @@ package backupcmd
 
 import (
 	"cmp"
+	"crypto/ed25519"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -11,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup"
 )
@@ -19,6 +19,7 @@ import (
 // New returns the command dsvctl backup.
 func New(a *cmdutil.App) *cobra.Command {
 	var cluster, sum, fingerprint string
+	var job jobFlags
 	var warned error
 	o := backup.Options{Note: a.Note, Warn: func(format string, v ...any) { a.Note(format, v...); warned = exit.Error(exit.Degraded) }}
 	c := &cobra.Command{
@@ -32,6 +33,10 @@ The command needs a token with the backup right, or an admin token, and the file
 people/cluster.yaml from dsvctl init, which is not secret. The token only signs,
 and is never sent. dsvctl status shows the age of the backups.
 
+dsvctl install sets up jobs that run this command. For a job of your own, run it
+every few minutes with --job due: it then takes a backup daily and after each
+change that needs one, in step with the other jobs, and verifies the file.
+
 S3 is Amazon's, unless AWS_ENDPOINT_URL_S3 names another. Credentials come from
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod
 or machine.
@@ -43,25 +48,28 @@ Exit code 6: the file is written, but may be incomplete.`,
 			if o.Out == "" || cluster == "" {
 				return cmdutil.Usage("--out and --cluster are needed: the place for the backup, and the file people/cluster.yaml that dsvctl init made")
 			}
+			if err := job.check(); err != nil {
+				return err
+			}
 			info, err := custodian.ReadCluster(cluster)
 			if err != nil {
 				return cmdutil.Usage(err.Error())
 			}
-			if err := chooseBackupToken(a); err != nil {
-				return err
-			}
-			return signing.AsAdmin(a, func(admin auth.Token) error {
-				key := admin.Key()
-				defer clear(key)
-				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
-				if err == nil {
-					err = a.PrintOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
+			return job.withKey(a, func(author string, key ed25519.PrivateKey) error {
+				path, err := job.run(cmd.Context(), info, dsv.NodeID(list[0]), author, key, o)
+				switch {
+				case err != nil:
+					return err
+				case path == "":
+					return a.PrintOr(map[string]any{"node": list[0], "due": false}, "")
 				}
+				err = a.PrintOr(map[string]any{"file": path, "node": list[0], "complete": warned == nil}, path+"\n")
 				return cmp.Or(err, warned)
 			})
 		},
 	}
 	signing.AdminFlag(a, c)
+	job.register(c)
 	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
 	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of k or more nodes in one directory or bucket")
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, which must be kept; make a full one if that is over a week old")

@@ -26,7 +26,7 @@ type InitFlags struct {
 	Practice bool
 
 	file, nodes, keepers, quorum, Fingerprint string
-	zones                                     []string
+	zones, backups                            []string
 	plaintext, dryRun                         bool
 }
 
@@ -46,6 +46,9 @@ If that command is to start the brokers too, give --offline here.
 With zones, it spreads the shards over them, proposes a quorum, and says what
 the loss of each zone costs: try --dry-run, and see docs/install/zones.md.
 
+With --backups, dsvctl install also sets up the backup jobs: see
+docs/operate/backups.md.
+
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
   dsvctl init --dir prod --cluster prod \
@@ -62,13 +65,12 @@ For the topology file, see docs/reference/topology.md.`,
 // backups to restore, if any.
 func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
-		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext", "backups", "keep-backups"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
 			return withoutFaultList(setup.Preview(f.Topology, a.Steps()))
 		}
-		f.Restore = make([]backupset.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
-			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.Fingerprint)
+			err = f.addBackups(cmd.Context(), a, backups[i])
 		}
 		if f.Timeout = a.Settings.Timeout; err == nil {
 			err = run(cmd.Context())
@@ -86,9 +88,30 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (1, or 12 with more nodes than shards; a restore takes those of the backups)")
 	fs.StringVar(&f.Custodians, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultCustodians+")")
+	fs.StringSliceVar(&f.backups, "backups", nil, "where the backups of nodes go: ID=PLACE,…; a directory on the node's machine, or s3://BUCKET/PREFIX")
+	fs.DurationVar(&f.Topology.KeepBackups, "keep-backups", 0, "have the backup jobs delete backups of this age, like 30d (by default they delete nothing)")
 	clusterdir.CertificateLifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
 	return cmdutil.ReportsSteps(a, c)
+}
+
+// addBackups verifies a backup, or the newest of each node in a place, and adds it to Restore.
+func (f *InitFlags) addBackups(ctx context.Context, a *cmdutil.App, place string) error {
+	files, err := backup.Newest(ctx, place)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		b, err := backup.Verify(ctx, file, f.Fingerprint)
+		if err != nil {
+			return err
+		}
+		if file != place {
+			a.Note("the newest backup of %s is %s", b.Node, file)
+		}
+		f.Restore = append(f.Restore, b)
+	}
+	return nil
 }
 
 // topology builds the topology from the file or from the flags. It stays zero if only a directory is named.
@@ -109,11 +132,12 @@ func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
 	case !byFlags:
 		return nil
 	}
-	var errs [4]error
+	var errs [5]error
 	t.Nodes, errs[0] = setup.ParseNodes(f.nodes)
 	t.Keepers.Keepers, errs[1] = setup.ParseKeepers(f.keepers)
 	t.Quorum, errs[2] = setup.ParseQuorum(f.quorum)
 	t.Zones, errs[3] = setup.ParseZones(f.zones)
+	errs[4] = setup.SetBackups(t.Nodes, f.backups)
 	t.Log.TLS = !f.plaintext
 	if err := errors.Join(errs[:]...); err != nil {
 		return cmdutil.Usage(err.Error())

@@ -72,7 +72,7 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 			if before.Members[0].RootKey == "" {
 				a.Note("warning: a node of release 0.4 does not prove that its key is new. If custodians have unsealed %s meanwhile, rotate it again", node)
 			}
-			a.Note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
+			a.Note("Once %s has its next backup, delete the earlier ones: the old key opens them.", node)
 			return a.Print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
 			})

@@ -60,6 +60,7 @@ add one first, or use dsvctl member replace.`,
 // joins, as far as there are such.
 func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.Command {
 	var ch membership.Change
+	var backups string
 	var q prompt.Question
 	clusterdir.SignedCommand(a, c, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, list []string) error {
 		if leaves {
@@ -71,6 +72,7 @@ func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.C
 				return cmdutil.Usage("the new node must be ID=HOST or ID=HOST:PORT, like n6=10.0.0.6")
 			}
 			ch.New = nodes[0]
+			ch.New.Backups = backups
 		}
 		if leaves {
 			if err := q.Ask(string(ch.Old), "%s will leave the cluster of %s for good", ch.Old, r.Dir); err != nil {
@@ -88,6 +90,7 @@ func memberChange(a *cmdutil.App, c *cobra.Command, leaves, joins bool) *cobra.C
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
 	if joins {
 		c.Flags().StringVar(&ch.Zone, "zone", "", "zone of NEW, if the cluster names zones")
+		c.Flags().StringVar(&backups, "backups", "", "where the backups of NEW go: a directory on its machine, or s3://BUCKET/PREFIX")
 	}
 	if leaves {
 		q.Register(a, c)

@@ -41,6 +41,8 @@ func New(a *cmdutil.App) *cobra.Command {
 		Long: `Verify the backups of at least k nodes, and create the cluster directory again
 as dsvctl init would: with new certificates and keys, for new machines and
 another Kafka. You also need an old operator key, and enough old key custodians.
+A BACKUP that is a directory or a prefix on S3 stands for the newest backup of
+each node there.
 
 With --install, the command goes on through SSH. It sets up the machines and the
 brokers of dsv-kafka, sends each node its backup, waits until the custodians have
@@ -62,7 +64,7 @@ If the cluster still runs, give --practice. See docs/operate/restore.md.
 Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 --trust; 6 or 7 a step has failed, and the same command goes on.`,
 		Example: `  dsvctl restore --install --with operator-1.key --fingerprint 5e1f… --dir new \
-      --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup`,
+      --file topology.yaml /mnt/site-a /mnt/site-b s3://site-c/dsv`,
 	})
 	c.PreRunE = func(cmd *cobra.Command, _ []string) error { return o.checkFlags(cmd) }
 	fs := c.Flags()
