@@ -24,6 +24,9 @@ func Checklist(d *setup.Directory) string {
 	addForFiles("Give each key custodian their key, and delete it here: %s", custodianKeys(files)...)
 	addForFiles("Put each operator key into a safe of its own, and delete it here: %s", files.OperatorKey(1), files.OperatorKey(2))
 	addForFiles("Put the admin token into a password manager, and delete it here: %s", files.AdminToken())
+	if !d.HasBackups() {
+		items = append(items, "Name places for backups in "+files.Topology()+", unless you run jobs of your own: see docs/operate/backups.md")
+	}
 
 	text := "Still open on the production checklist (docs/install/checklist.md):"
 	for _, item := range items {

@@ -47,6 +47,35 @@ install_previous_release() {
 	follow install/README.md '3. Use it'
 }
 
+# start_own_backup_job sets up on the workstation what was the only kind of job in release 0.5.
+start_own_backup_job() {
+	dsvctl token create --name backup --verb backup --out backup.token --admin-token-file admin.token
+	cp prod/people/cluster.yaml .
+	bash -exc "$(commands operate/backups.md 'Jobs of your own' 2 | sed s/n1/n4/)"
+}
+
+# add_backups gives a cluster that began without them the installed jobs. The operator's own job goes on working.
+add_backups() {
+	local began=$EPOCHSECONDS
+	sed -i -e '/^ *host: vault1$/{p;s|host: .*|backups: /mnt/site-a|}' -e '/^ *host: vault2$/{p;s|host: .*|backups: /mnt/site-b|}' \
+		-e '/^ *host: vault3$/{p;s|host: .*|backups: /mnt/site-c|}' -e '$akeep_backups: 30d' prod/cluster.yaml
+	restarts '' dsvctl install --dir prod
+	await_backups $began
+	systemctl start dsv-backup@n4
+	[ "$(find /var/lib/dsv-backup -name '*.dsvbackup' | wc -l)" = 2 ]
+}
+
+# A copy of a backup under an old date stands for an old backup.
+delete_old_backups() {
+	local files=(/media/site-a/prod-n1-*Z.dsvbackup) old=/media/site-a/prod-n1-2020-01-01T020000.000Z.dsvbackup
+	cp -a "${files[0]}" $old
+	within 240 test ! -e $old
+	ls "${files[@]}"
+	# The job's key opens no other node.
+	scp -q prod/people/cluster.yaml vault1:
+	refused 'counts only on the machine' on vault1 'mkdir out; dsvctl backup n2 --out out --cluster cluster.yaml --job-key /etc/dsv-backup-job/job.key'
+}
+
 upgrade() {
 	follow operate/upgrade.md '1. Upgrade dsvctl' >/dev/null
 	restarts '' dsvctl install --dir prod --package dsv.deb dsv-kafka.deb --dry-run

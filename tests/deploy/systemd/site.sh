@@ -23,11 +23,10 @@ make_system() {
 		cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
 		for i in 1 2 3 4 5; do printf 'Host n%s\nHostName vault%s\nUser root\n' $i $i; done >/root/.ssh/config
 		printf 'Host *\nUser admin\nKexAlgorithms curve25519-sha256\n' >>/root/.ssh/config
-		echo "vault?,site? $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
+		echo "vault? $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
 		rm -f /etc/resolv.conf
 		printf '127.0.0.1 localhost\n10.83.0.9 workstation\n' >/etc/hosts
 		for i in 1 2 3 4 5; do echo "10.83.0.$i vault$i"; done >>/etc/hosts
-		for i in 1 2 3; do echo "10.83.0.1$i site$i"; done >>/etc/hosts
 		# Three JVMs share the processors, so they compile less.
 		mkdir /etc/systemd/system/dsv-kafka.service.d
 		printf '[Service]\nEnvironment=KAFKA_OPTS=-XX:TieredStopAtLevel=1\n' >/etc/systemd/system/dsv-kafka.service.d/test.conf
@@ -58,7 +57,18 @@ mount_root() {
 	echo "$1" >"$work/$1/etc/hostname"
 }
 
-boot() { power_on "$1" "--network-namespace-path=/run/netns/$1"; }
+# boot NAME also mounts the shares for the backups: one on each of the first three machines, and all on the workstation.
+boot() {
+	local share shares=()
+	for share in vault1:site-a vault2:site-b vault3:site-c; do
+		mkdir -p "$work/${share#*:}"
+		case $1 in
+		"${share%:*}") shares+=("--bind=$work/${share#*:}:/mnt/${share#*:}") ;;
+		workstation) shares+=("--bind=$work/${share#*:}:/media/${share#*:}") ;;
+		esac
+	done
+	power_on "$1" "--network-namespace-path=/run/netns/$1" "${shares[@]}"
+}
 
 # make_workstation STEPS... gives it the two packages, the manual, the programs of the tests, and the files with the steps.
 make_workstation() {

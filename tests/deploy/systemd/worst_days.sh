@@ -6,13 +6,12 @@
 # If the first day is the upgrade, the cluster begins with the release before.
 #
 # Each machine writes to an ext4 of its own on a loop device, which a power cut shuts down. So it loses what it has
-# not synced. Three more machines, site1 to site3, keep the backups.
+# not synced.
 set -Eeuo pipefail
 cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
-days=${*:-upgrade rollback restarts renewal expiry power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
-sites=(site1 site2 site3)
+days=${*:-upgrade rollback retention restarts renewal expiry power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
 
 new_disk() {
 	rm -f "$work/$1.img"
@@ -61,10 +60,16 @@ power_cut() {
 	play welcome_back
 }
 
-upgrade() { play upgrade; }
+retention() { play delete_old_backups; }
 restarts() { play change_settings; }
 renewal() { play renew; }
 expiry() { play let_certificates_expire; }
+
+upgrade() {
+	play start_own_backup_job
+	play upgrade
+	play add_backups
+}
 
 rollback() {
 	play survive_bad_package
@@ -134,17 +139,16 @@ for name in "${machines[@]}"; do
 	new_disk "$name"
 	add_machine "$name" "${name#vault}"
 done
-for name in "${sites[@]}"; do add_machine "$name" "1${name#site}"; done
-for name in workstation "${machines[@]}" "${sites[@]}"; do boot "$name"; done
+for name in workstation "${machines[@]}"; do boot "$name"; done
 
 if [[ $days == upgrade* ]]; then
 	play install_previous_release
 else
 	play install_cluster
+	play await_backups
 fi
 play follow_checklist
 play start_load
-play schedule_backups
 for day in $days; do
 	"$day"
 done

@@ -19,23 +19,21 @@ follow_checklist() {
 	dsvctl token create leaked --prefix team --verb read --out leaked.token --admin-token-file admin.token
 }
 
-schedule_backups() {
-	local i
-	cp prod/people/cluster.yaml .
-	follow operate/backups.md 'Back up a cluster'
-	for i in 1 2 3; do
-		scp dsv.deb backup.token cluster.yaml "site$i:"
-		on "site$i" "apt-get install -y ./dsv.deb >/dev/null
-			$(commands operate/backups.md 'Schedule backups' | sed "s/n1/n$i/")"
-	done
-	within 60 status_says 'the newest complete set is'
+# await_backups waits until the jobs have taken a set that is newer than a time, by default any set.
+await_backups() { within 240 has_backups "${1:-0}"; }
+
+has_backups() {
+	local newest
+	dsvctl status -o json >status.json
+	newest=$(sed -n 's/.*"restorable": "\(.*\)".*/\1/p' status.json)
+	! grep backup-old status.json && [ -n "$newest" ] && [ "$(date -d "$newest" +%s)" -ge "$1" ]
 }
 
 back_up() {
 	local i
 	dsvctl token create kept --prefix team --verb read --out kept.token --admin-token-file admin.token 2>&1 | cut -d ' ' -f 2 >kept.id
 	for i in 1 2 3; do
-		on "site$i" "systemctl start dsv-backup@n$i"
+		on "vault$i" 'systemctl start dsv-backup-job@now'
 	done
 }
 
@@ -119,6 +117,7 @@ repair_kafka() {
 }
 
 rebuild_log() {
+	local began=$EPOCHSECONDS
 	follow runbooks/log-rebuild-refused.md 'Delete the log in use'
 	within 120 status_says 'the log is gone'
 	follow runbooks/log-lost.md 'Rebuild the log' 1
@@ -129,6 +128,7 @@ rebuild_log() {
 	follow runbooks/log-lost.md 'Rebuild the log' 2 | tee pruned
 	[ "$(grep -c 'deleted the topic' pruned)" = 2 ]
 	settle
+	await_backups $began # The jobs notice the new log by themselves.
 }
 
 # set_broker_clocks OFFSET restarts the brokers with clocks that are off by so much.
@@ -185,16 +185,6 @@ keep_newest_records() {
 	refused 'HTTP 401' dsvctl secret get team/app:GREETING --token-file leaked.token
 }
 
-# fetch_backups stands for the way from the three places to the workstation.
-fetch_backups() {
-	local place i=0
-	for place in /media/site-{a,b,c}; do
-		mkdir "$place"
-		i=$((i + 1))
-		on "site$i" 'tar -c -C /var/lib/dsv-backup .' | tar -x -C "$place"
-	done
-}
-
 restore_by_the_page() {
 	FINGERPRINT=$(grep -m 1 -oE '[0-9a-f]{64}' alice.key) \
 		bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3" </dev/null
@@ -212,7 +202,6 @@ unseal_with_old_keys() {
 begin_restore() {
 	mv prod/token old.token
 	rm -r prod
-	fetch_backups
 
 	on vault4 'mkdir -p /var/lib/dsv; echo precious >/var/lib/dsv/other'
 	refused 'vault4: the node' restore_by_the_page
@@ -227,7 +216,7 @@ begin_restore() {
 }
 
 end_restore() {
-	local restore
+	local restore began=$EPOCHSECONDS
 	restore_by_the_page >restored 2>&1 &
 	restore=$!
 	within 180 grep 'dsvctl unseal' restored
@@ -244,4 +233,5 @@ end_restore() {
 	mv new prod
 	put_keys_away
 	[ "$(dsvctl secret get team/app:GREETING --token-file kept.token)" = hello ]
+	await_backups $began
 }

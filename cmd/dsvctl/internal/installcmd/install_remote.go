@@ -3,7 +3,6 @@ package installcmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"io"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
@@ -87,7 +86,9 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	stage, _ := r.OwnKafka(io.Discard).Stage()
 	startedAll := len(named) == 0 && !in.NoStart && !in.dryRun
 	if err == nil && startedAll && stage == setup.InService {
-		fmt.Fprintf(in.app.Steps(), "\n%s\n", rollout.Checklist(r))
+		r.Out = in.app.Steps()
+		r.PrintBackupWarnings()
+		r.Printf("\n%s", rollout.Checklist(r))
 	}
 	return err
 }
