@@ -51,8 +51,9 @@ describe_service() {
 # upload NAME SHA256 stores a package.
 upload() {
 	mkdir -p $uploads
-	cat >"$uploads/$1.deb"
-	[ "$(sha256sum <"$uploads/$1.deb" | cut -c 1-64)" = "$2" ] || fail "the package $1 has not arrived whole"
+	cat >$uploads/partial
+	[ "$(sha256sum <$uploads/partial | cut -c 1-64)" = "$2" ] || fail "the package $1 has not arrived whole"
+	mv $uploads/partial "$uploads/$1.deb" # The apt of a run that was killed may still read the earlier file.
 }
 
 remove_uploads() { rm -rf $uploads; }

@@ -178,13 +178,12 @@ func (u *Update) upload(ctx context.Context, t *target) error {
 	return nil
 }
 
+// removeUploads covers all machines, since a run that was killed may have left packages there.
 func (u *Update) removeUploads(ctx context.Context, targets []*target) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closingTime)
 	defer cancel()
 	lists.Parallel(targets, func(_ int, t *target) {
-		if len(t.packages) > 0 {
-			_ = u.Installer.RemoveUploads(ctx, t.host) // The next upload replaces what is left.
-		}
+		_ = u.Installer.RemoveUploads(ctx, t.host) // The next run tries again.
 	})
 }
 
