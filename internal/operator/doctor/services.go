@@ -89,9 +89,10 @@ func keeperProbe(m *machine.Machine) probe {
 	}
 }
 
+const renewAdvice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
+
 // checkExpiry evaluates the first certificate in a file.
 func checkExpiry(path string) Result {
-	const advice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
 	ends, err := identity.ReadExpiries(path)
 	if err != nil {
 		return Files.fail("%v", err)
@@ -100,9 +101,9 @@ func checkExpiry(path string) Result {
 	day := end.At.UTC().Format(time.DateOnly)
 	switch {
 	case time.Now().After(end.At):
-		return Files.fail("the certificate of %s expired on %s", end.Subject, day).advise(advice)
+		return Files.fail("the certificate of %s expired on %s", end.Subject, day).advise(renewAdvice)
 	case end.Warning() != "":
-		return Files.warn("the certificate of %s expires on %s", end.Subject, day).advise(advice)
+		return Files.warn("the certificate of %s expires on %s", end.Subject, day).advise(renewAdvice)
 	}
 	return Files.ok("the certificate of %s is valid until %s", end.Subject, day)
 }

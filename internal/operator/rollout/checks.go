@@ -97,7 +97,11 @@ func (p *planner) checkCluster(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.Join(unsettled, p.reportDiagnoses(p.Doctor.Cluster(ctx, hostsOf(p.targets))))
+	reports := p.Doctor.Cluster(ctx, hostsOf(p.targets))
+	for i := range reports {
+		reports[i].Results = slices.DeleteFunc(reports[i].Results, func(r doctor.Result) bool { return p.renews && r.WarnsOfExpiry() })
+	}
+	return errors.Join(unsettled, p.reportDiagnoses(reports))
 }
 
 // startsProcesses reports whether a step before the restarts starts a process, which may need long to catch up.

@@ -20,6 +20,8 @@ type planner struct {
 	targets []*target
 	views   Views
 	steps   []step
+	// renews says that the plan renews certificates.
+	renews bool
 
 	hasPackage map[*target][]string
 	hasFiles   map[*target]bool
@@ -75,14 +77,14 @@ func (p *planner) planCreation() {
 func (p *planner) planInService() {
 	p.planDownProcesses()
 	p.planNewProcesses()
-	renews := p.renewsCertificates()
+	p.renews = p.renewsCertificates()
 	mustRestart := func(pr *process) bool { return len(pr.reasons) > 0 && !p.restarted[pr] }
-	if renews || slices.ContainsFunc(p.all(), mustRestart) {
+	if p.renews || slices.ContainsFunc(p.all(), mustRestart) {
 		p.addCheck("check that the cluster is healthy, and run the doctor", p.checkCluster)
 	}
 	p.planRestarts(bundle.Node)
 	p.planRestarts(bundle.Keeper)
-	if renews {
+	if p.renews {
 		p.planRenewal()
 	}
 	p.planRestarts(bundle.Broker)

@@ -56,3 +56,6 @@ func (r Result) IsAboutAbsentKafka() bool {
 func (r Result) IsAboutOtherMachines() bool {
 	return r.Check == Kafka || r.Check == Network || r.Check == Names
 }
+
+// WarnsOfExpiry reports whether a result says that a certificate will soon expire.
+func (r Result) WarnsOfExpiry() bool { return r.State == Warning && r.Advice == renewAdvice }
