@@ -1,8 +1,8 @@
-# The chart takes cluster.name, quorum, nodes and keepers from cluster.yaml, which `dsvctl init` writes:
+# The chart takes cluster.name, quorum, nodes, keepers and zones from cluster.yaml, which `dsvctl init` writes:
 #
-#   helm upgrade --install prod deploy/helm/dsv -n dsv -f prod/cluster.yaml -f my-values.yaml
+#   helm upgrade --install prod dsv-VERSION.tgz -n dsv -f prod/cluster.yaml -f my-values.yaml
 
-# The image that `make image` builds, in your registry. Required.
+# "" is the image of the chart's release. The chart in the source tree has none, and needs one that `make image` has built.
 image: ""
 imagePullSecrets: []
 
@@ -25,6 +25,8 @@ stores: {}
 #    volume: false      # an emptyDir in place of the volume. The audit log then lasts only while pods are replaced one at a time
 
 keeper:
+  # The node whose machine each keeper shares, like {k1: n1, k2: n2, k3: n3}. Any other keeper needs a machine with its own label.
+  beside: {}
   metrics:
     # Who may scrape the keepers, as in a NetworkPolicy's from. Empty is off.
     from: []

@@ -17,3 +17,12 @@
   {{- end }}
   {{- join "," $addresses }}
 {{- end }}
+
+{{- /*
+dsv.image takes the root. A release's chart has its image in Chart.yaml and not in values.yaml,
+because helm upgrade --reuse-values would keep the default of the release before.
+*/}}
+{{- define "dsv.image" }}
+  {{- $image := .Values.image | default (index .Chart.Annotations "dsv/image") }}
+  {{- required "image is missing: use the chart of a release, which names its image, or add --set image=NAME:TAG" $image }}
+{{- end }}

@@ -31,7 +31,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: export
-          image: {{ toJson $v.image }}
+          image: {{ include "dsv.image" $ | toJson }}
           command: [dsvctl]
           args: [audit, export, --follow, --format, {{ $v.auditExport.format }}, --cursor, /var/lib/dsv/cursor.json]
           resources: {{ toJson $v.auditExport.resources }}

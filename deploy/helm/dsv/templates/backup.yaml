@@ -41,7 +41,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: backup
-              image: {{ toJson $v.image }}
+              image: {{ include "dsv.image" $ | toJson }}
               command: [dsvctl]
               args: [backup, {{ toJson $id }}, --incremental, --out, {{ toJson $job.out }}, --cluster, /etc/dsv/cluster.yaml]
               resources: {{ toJson $v.backup.resources }}

@@ -8,12 +8,14 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- $cluster := $v.cluster.name }}
 {{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
 {{- $metrics := default dict $v.keeper.metrics }}
+{{- $beside := default dict $v.keeper.beside }}
+{{- include "dsv.checkBeside" . }}
 {{- $members := list }}
 {{- $stores := default dict $v.stores }}
 {{- $strangers := keys $stores }}
 {{- range $v.nodes }}
   {{- $strangers = without $strangers .id }}
-  {{- $members = append $members (dict "role" "node" "id" .id "host" .host "ports" .ports "shared" (include "dsv.shares" (list $ .))) }}
+  {{- $members = append $members (dict "role" "node" "id" .id "machine" .id "host" .host "ports" .ports "shared" (include "dsv.shares" (list $ .))) }}
 {{- end }}
 {{- range $strangers }}
   {{- fail (printf "stores.%s: cluster.yaml has no node of this id" .) }}
@@ -22,7 +24,7 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
   {{- $address := splitList ":" .address }}
   {{- $ports := dict "keeper" (last $address) }}
   {{- if $metrics.from }}{{ $_ := set $ports "metrics" $metrics.port }}{{ end }}
-  {{- $members = append $members (dict "role" "keeper" "id" .id "host" (first $address) "ports" $ports) }}
+  {{- $members = append $members (dict "role" "keeper" "id" .id "machine" (get $beside .id | default .id) "host" (first $address) "ports" $ports) }}
 {{- end }}
 {{- $taken := dict }}
 {{- range $m := $members }}
@@ -88,7 +90,7 @@ spec:
       imagePullSecrets: {{ toJson $v.imagePullSecrets }}
       {{- if not $v.insecureOneMachine }}
       nodeSelector: # a machine has one value of this label, and cannot set it by itself
-        node-restriction.kubernetes.io/dsv-{{ $cluster }}: {{ toJson $m.id }}
+        node-restriction.kubernetes.io/dsv-{{ $cluster }}: {{ toJson $m.machine }}
       {{- end }}
       tolerations: # a pod waits for its machine: Kubernetes would start no other meanwhile, and end this one when it is back
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute}
@@ -105,7 +107,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: {{ $m.role }}
-          image: {{ required "image is missing: build one with make image, push it to your registry, and add --set image=NAME:TAG" $v.image | toJson }}
+          image: {{ include "dsv.image" $ | toJson }}
           resources: {{ toJson (get $v $m.role).resources }}
           securityContext:
             allowPrivilegeEscalation: false
@@ -204,18 +206,6 @@ metadata:
 spec:
   selector: {{ toJson (merge (dict "dsv/shared" "true") $all) }}
   ports: [{name: api, port: 8400, targetPort: api}]
----
-# One budget for nodes and keepers together: a node that is off needs people if the keepers restart meanwhile.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: {{ $cluster }}
-  labels: {{ toJson $all }}
-spec:
-  # maxUnavailable would not count a member that was stopped.
-  minAvailable: {{ sub (len $members) (min 1 (sub $v.quorum.n $v.quorum.w) (sub (len $v.keepers.targets) $v.keepers.threshold)) }}
-  selector:
-    matchLabels: {{ toJson $all }}
 ---
 # Anybody reaches the API. Only nodes reach the other ports of nodes, and the keepers.
 apiVersion: networking.k8s.io/v1

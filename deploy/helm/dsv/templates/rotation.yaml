@@ -33,7 +33,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: rotate
-              image: {{ $v.rotation.image | default $v.image | toJson }}
+              image: {{ $v.rotation.image | default (include "dsv.image" $) | toJson }}
               command: [dsvctl]
               args: [rotate, /etc/dsv-rotate/rotate.yaml]
               resources: {{ toJson $v.rotation.resources }}
