@@ -290,7 +290,8 @@ test-worst-days: build ## the default installation lives through power cuts, los
 	tests/deploy/systemd/worst_days.sh $(DAYS)
 
 .PHONY: test-kubernetes
-test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)
+test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of five machines (root on Debian, micromamba, Maven)
+	tests/deploy/kubernetes/strimzi.sh
 	tests/deploy/kubernetes/run.sh
 
 ##@ Benchmarks

@@ -1,6 +1,6 @@
-# The part of run.sh about the chart's backup jobs, audit exporter and rotation. rclone serves S3 on the machine.
+# The part of run.sh about the chart's backup jobs, audit exporter and rotation. rclone serves S3 beside the control plane.
 
-# authority NAME makes NAME-ca.crt, and with it NAME.crt and NAME.key for the machine's address.
+# authority NAME makes NAME-ca.crt, and with it NAME.crt and NAME.key for the address of the control plane.
 authority() {
 	local new=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2)
 	"${new[@]}" -subj "/CN=$1" -keyout "$1-ca.key" -out "$1-ca.crt"
@@ -40,7 +40,6 @@ start_jobs() {
 	kubectl create secret generic prod-rotate --from-file=token=rotate.token --from-file=prod/ca/ca.crt --from-file=rotate.yaml
 	volumes 0
 	cat >jobs.yaml <<-EOF
-		insecureOneMachine: true
 		auditExport: {secret: prod-audit}
 		rotation: {secret: prod-rotate, schedule: "* * * * *"}
 		backup:
@@ -83,6 +82,6 @@ check_jobs() {
 
 	step "rotation runs on its schedule"
 	within 180 dsvctl secret get shop/prod:COOKIE_KEY
-	chart --set insecureOneMachine=true
+	chart
 	within 120 eval '[ "$(pods | wc -l)" = 8 ]'
 }

@@ -1,21 +1,53 @@
-# What run.sh needs besides its story. $work is its folder, and $repo the repository.
+# What run.sh and strimzi.sh share. It changes into $work, a folder that lasts as long as the script. $repo is the repository.
+repo=$(cd "$(dirname "$0")/../../.." && pwd)
+work=$(mktemp -d) control=
+. "$repo/tests/kit/within.sh"
+trap '[ -z "$control" ] || power_off; rm -rf "$work"' EXIT
+cd "$work"
 
-# inside runs a command on the machine of Kubernetes.
-inside() { nsenter --net="/proc/$machine/ns/net" --mount="/proc/$machine/ns/mnt" --pid="/proc/$machine/ns/pid_for_children" --wd="$work" "$@"; }
+# install_tools takes Kubernetes from conda-forge, unless K8S names a folder that has it already.
+install_tools() {
+	if [ -z "${K8S:-}" ]; then
+		type micromamba >/dev/null || { echo "install micromamba, or set K8S"; exit 1; }
+		K8S=$work/k8s
+		micromamba create -qy -p "$K8S" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
+	fi
+	if ! type containerd iptables ip curl /usr/lib/cni/ptp >/dev/null 2>&1; then
+		apt-get -qq update
+		DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends containerd containernetworking-plugins iptables iproute2 curl >/dev/null
+	fi
+	export PATH=$K8S/bin:$PATH CNI=/usr/lib/cni KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/cache
+}
+
+# page prints the code block of the manual that begins with the comment $1.
+page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install/kubernetes,install/strimzi,operate/kubernetes,guide/logins}.md | grep .; }
+step() { echo "== $SECONDS s: $*"; }
+
+# inside runs a command in the namespaces of Kubernetes.
+inside() { nsenter --net="/proc/$control/ns/net" --mount="/proc/$control/ns/mnt" --pid="/proc/$control/ns/pid_for_children" --wd="$work" "$@"; }
 kubectl() { inside kubectl "$@"; }
 helm() { inside helm "$@"; }
 dsvctl() { inside "$repo/bin/dsvctl" "$@"; }
 
+# power_on starts the control plane, and the machines with these numbers.
 power_on() {
-	unshare --mount --net --pid --fork --kill-child --mount-proc "$repo/tests/deploy/kubernetes/machine.sh" "$work" >>"$work/machine.log" 2>&1 &
-	machine=$!
+	unshare --mount --net --pid --fork --kill-child --mount-proc "$repo/tests/deploy/kubernetes/control.sh" "$work" >>"$work/control.log" 2>&1 &
+	control=$!
 	within 120 rm "$work/started"
-	within 120 kubectl wait --for=condition=Ready node/machine
+	start_machines "$@"
+}
+
+start_machines() {
+	local i
+	for i in "$@"; do
+		inside unshare --mount "$repo/tests/deploy/kubernetes/machine.sh" "$i" >>"$work/machine-$i.log" 2>&1 &
+	done
+	for i in "$@"; do within 180 kubectl wait --for=condition=Ready "node/machine-$i"; done
 }
 
 power_off() {
-	pkill -KILL -P "$machine" || true
-	wait "$machine" || true
+	pkill -KILL -P "$control" || true
+	wait "$control" || true
 	find /sys/fs/cgroup -depth -type d -path '*/k8s.io*' -delete || true
 } 2>/dev/null
 
@@ -48,7 +80,7 @@ images() {
 	image shop '["/app/server"]' "$work/shop"
 }
 
-# volumes gives the machine some empty disks.
+# volumes makes some empty disks, which any machine can mount.
 volumes() {
 	for i in "$@"; do
 		mkdir "$work/volume$i"
@@ -60,7 +92,7 @@ volumes() {
 	done
 }
 
-# broker starts DSV's own broker in the place of Kafka.
+# broker starts DSV's own broker in the place of Kafka, on a machine that is never drained.
 broker() {
 	kubectl create namespace kafka
 	kubectl -n kafka create secret generic kafka --from-file=prod/broker
@@ -68,7 +100,7 @@ broker() {
 	within 60 kubectl -n kafka get serviceaccount default
 	kubectl -n kafka create -f - <<-EOF
 		---
-		{apiVersion: v1, kind: Pod, metadata: {name: kafka, labels: {app: kafka}}, spec: {securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}, automountServiceAccountToken: false,
+		{apiVersion: v1, kind: Pod, metadata: {name: kafka, labels: {app: kafka}}, spec: {nodeName: machine-5, securityContext: {runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000}, automountServiceAccountToken: false,
 		 volumes: [{name: folder, secret: {secretName: kafka, defaultMode: 288}}, {name: data, hostPath: {path: $work/kafka}}],
 		 containers: [{name: it, image: "example.com/dsv:1", args: [broker, --listen, ":9094", --advertise, "kafka.kafka.svc:9094", --data-dir, /var/lib/dsv/log],
 		  volumeMounts: [{name: folder, mountPath: /etc/dsv}, {name: data, mountPath: /var/lib/dsv}]}]}}

@@ -1,33 +1,17 @@
 #!/usr/bin/env bash
-# A Kubernetes of one machine, with its disk in the folder $1. run.sh starts this in namespaces of its own,
-# so that its network, mounts and processes are not the host's. Nothing here is secured: nobody else can reach it.
+# The machine number $1 of the Kubernetes of control.sh, in whose folder and namespaces it starts. It has its own kubelet,
+# containerd, address, disk and mounts. All machines share one network stack, so one kube-proxy serves them.
 set -euo pipefail
-cd "$1"
-me=10.99.0.1
-start() { "$@" >>"log/$(basename "$1")" 2>&1 & }
+name=machine-$1 me=10.99.0.1$1 dns=10.99.0.1
+mkdir -p "$name"/{cni,var-lib,var-log}
+cd "$name"
 
 mount --make-rshared /
 mount -t tmpfs tmpfs /run
-mkdir -p log cni var-lib var-log
-mount --bind var-lib /var/lib && mount --bind var-log /var/log
-# The kubelet would change these for the whole host.
-for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
-	echo "${setting#*=}" >"/run/$(basename "${setting%=*}")"
-	mount --bind "/run/$(basename "${setting%=*}")" "/proc/sys/${setting%=*}"
-done
-echo "127.0.0.1 localhost" >hosts && mount --bind hosts /etc/hosts
-printf 'nameserver %s\nsearch cluster.local\noptions ndots:5\n' $me >resolv.conf && mount --bind resolv.conf /etc/resolv.conf
-ip link set lo up
-ip link add out type veth peer name nowhere && ip addr add $me/24 dev out && ip link set out up && ip link set nowhere up
-ip route add default via 10.99.0.254
-sysctl -qw net.ipv4.ip_forward=1
+mount --bind var-lib /var/lib
+mount --bind var-log /var/log
+ip addr add "$me/24" dev out
 
-[ -f accounts.key ] || openssl genrsa -out accounts.key 2048
-echo 'admin,admin,1,system:masters' >tokens
-cat >kubeconfig <<EOF
-{apiVersion: v1, kind: Config, current-context: it, contexts: [{name: it, context: {cluster: it, user: it, namespace: dsv}}], users: [{name: it, user: {token: admin}}],
- clusters: [{name: it, cluster: {server: "https://$me:6443", insecure-skip-tls-verify: true}}]}
-EOF
 cat >containerd.toml <<EOF
 version = 2
 root = "$PWD/containerd"
@@ -36,26 +20,21 @@ sandbox_image = "example.com/busybox:1"
 restrict_oom_score_adj = true
 cni = {bin_dir = "$CNI", conf_dir = "$PWD/cni"}
 EOF
-echo '{"cniVersion": "0.4.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": {"type": "host-local", "dataDir": "/run/cni", "subnet": "10.98.0.0/24", "routes": [{"dst": "0.0.0.0/0"}]}}]}' >cni/pods.conflist
+cat >cni/pods.conflist <<EOF
+{"cniVersion": "0.4.0", "name": "pods",
+ "plugins": [{"type": "ptp", "ipam": {"type": "host-local", "dataDir": "/run/cni", "subnet": "10.98.$1.0/24", "routes": [{"dst": "0.0.0.0/0"}]}}]}
+EOF
 cat >kubelet.yaml <<EOF
 ---
-{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, clusterDNS: [$me], clusterDomain: cluster.local, resolvConf: "",
+{apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, address: $me, healthzPort: 0, clusterDNS: [$dns], clusterDomain: cluster.local, resolvConf: "",
  authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}, authorization: {mode: AlwaysAllow}, syncFrequency: 5s,
  cgroupsPerQOS: false, enforceNodeAllocatable: [], failSwapOn: false, oomScoreAdj: 0, imageGCHighThresholdPercent: 100, evictionHard: {memory.available: 100Mi}}
 EOF
-printf '.:53 {\nbind %s\nkubernetes cluster.local {\nkubeconfig kubeconfig it\n}\ncache 30\n}\n' $me >Corefile
 
-start etcd --data-dir etcd
-start containerd --config containerd.toml
-start kube-apiserver --etcd-servers http://localhost:2379 --cert-dir certs --token-auth-file tokens --advertise-address $me --service-cluster-ip-range 10.97.0.0/24 \
-	--service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key --service-account-signing-key-file accounts.key --kubelet-preferred-address-types InternalIP
-until kubectl --kubeconfig kubeconfig get --raw /readyz >/dev/null 2>&1; do sleep 1; done
-for image in *.image; do ctr -n k8s.io images import "$image"; done
-start kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0
-start kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0
-start kube-proxy --kubeconfig kubeconfig --hostname-override machine --conntrack-max-per-core 0 --oom-score-adj 0 \
-	--conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0
-start kubelet --kubeconfig kubeconfig --config kubelet.yaml --hostname-override machine --node-ip $me
-start coredns -conf Corefile
-touch started
+containerd --config containerd.toml >>containerd.log 2>&1 &
+if [ ! -e imported ]; then
+	for image in ../*.image; do ctr -n k8s.io images import "$image"; done
+	touch imported
+fi
+kubelet --kubeconfig ../kubeconfig --config kubelet.yaml --hostname-override "$name" --node-ip "$me" >>kubelet.log 2>&1 &
 wait

@@ -1,42 +1,28 @@
 #!/usr/bin/env bash
 # Follows docs/install/kubernetes.md, docs/operate/kubernetes.md and docs/guide/logins.md on a real Kubernetes
-# of one machine (machine.sh), as root on Debian. Kubernetes comes from conda-forge, by micromamba;
-# K8S names a folder that has it already. DSV's own broker stands in for Kafka.
+# of five machines (control.sh and machine.sh), as root on Debian. DSV's own broker stands in for Kafka.
 set -Eeuo pipefail
-repo=$(cd "$(dirname "$0")/../../.." && pwd)
-work=$(mktemp -d) machine=
-. "$repo/tests/kit/within.sh"
-. "$repo/tests/deploy/kubernetes/lib.sh"
+. "$(dirname "$0")/lib.sh"
 . "$repo/tests/deploy/kubernetes/jobs.sh"
-trap '[ -z "$machine" ] || power_off; rm -rf "$work"' EXIT
-trap 'kubectl get pods -A; tail -n 5 "$work"/var-log/pods/*/*/*.log' ERR
-cd "$work"
-
-if [ -z "${K8S:-}" ]; then
-	type micromamba >/dev/null || { echo "install micromamba, or set K8S"; exit 1; }
-	K8S=$work/k8s
-	micromamba create -qy -p "$K8S" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
-fi
-if ! type containerd iptables ip curl /usr/lib/cni/ptp >/dev/null 2>&1; then
-	apt-get -qq update
-	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends containerd containernetworking-plugins iptables iproute2 curl >/dev/null
-fi
-export PATH=$K8S/bin:$PATH CNI=/usr/lib/cni KUBECONFIG=$work/kubeconfig KUBECACHEDIR=$work/cache
+trap 'kubectl get pods -A -o wide; tail -n 5 "$work"/machine-*/var-log/pods/*/*/*.log' ERR
+install_tools
 export DSV_ADDR=https://prod.dsv.svc:8400 DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=prod/token DSV_NAMESPACE=team-a/app
 images
-power_on
+"$repo/tools/dist/chart.sh" example.com/dsv:1 "$work"
+power_on 1 2 3 4 5
 
-# Prints the code block of these pages that begins with the comment $1.
-page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install/kubernetes,operate/kubernetes,guide/logins}.md | grep .; }
 as_the_page_says() { page "$1" >/dev/null && inside env PATH="$repo/bin:$PATH" bash -euc "$(page "$1")"; }
-chart() { helm upgrade --install prod "$repo/deploy/helm/dsv" -f prod/cluster.yaml --set image=example.com/dsv:1,node.resources=null "$@" >/dev/null; }
+chart_without_values() { helm upgrade --install prod dsv-*.tgz -f prod/cluster.yaml --set node.resources=null "$@" >/dev/null; }
+chart() { chart_without_values -f values.yaml "$@"; }
+# runs MACHINE ID... succeeds if the machine has exactly these nodes and keepers.
+runs() { [ "$(kubectl get pods -l app.kubernetes.io/name=dsv --field-selector "spec.nodeName=$1" -o 'jsonpath={.items[*].metadata.labels.dsv/id}')" = "${*:2}" ]; }
 pods() { kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount}{"\n"}{end}'; }
 ready() { within 180 kubectl wait --for=condition=Ready pod -l app.kubernetes.io/name=dsv --timeout=5s && within 60 dsvctl status; }
 evict() { echo "{\"apiVersion\": \"policy/v1\", \"kind\": \"Eviction\", \"metadata\": {\"name\": \"$1\"}}" | kubectl create --raw "/api/v1/namespaces/dsv/pods/$1/eviction" -f - 2>&1; }
-step() { echo "== $SECONDS s: $*"; }
 
 step "install, in a namespace that allows only restricted pods"
 page topology.yaml >topology.yaml
+page values.yaml >values.yaml
 as_the_page_says "write the files"
 kubectl label namespace dsv pod-security.kubernetes.io/enforce=restricted
 volumes 1 2 3 4 5 6
@@ -44,23 +30,38 @@ broker
 within 120 as_the_page_says "create the topics"
 as_the_page_says "give Kubernetes the folders"
 
-step "a machine gets only the pod of its label, and loses it when it is stolen"
+step "without keeper.beside, a machine gets only the pod of its label"
+chart_without_values
+kubectl label node machine-2 node-restriction.kubernetes.io/dsv-prod=n2
+kubectl label node machine-4 node-restriction.kubernetes.io/dsv-prod=k3
+within 60 runs machine-2 n2
+within 60 runs machine-4 k3
+kubectl label node machine-4 node-restriction.kubernetes.io/dsv-prod-
+step "with it, a restarted keeper joins its node"
 chart
-placed() { [ "$(kubectl get pods -o name | wc -l) $(kubectl get pods -o name --field-selector spec.nodeName=machine)" = "8 $1" ]; }
-page "give each a machine" | grep n2 | sed 's/machine-2/machine/' | inside bash -e
-within 60 placed pod/prod-n2-0
-page "take a machine away" | sed 's/machine-2/machine/' | inside bash -e
-within 60 placed ""
-sleep 5 && placed ""
-echo new >prod/nodes/n2/new.key
-{ as_the_page_says "give Kubernetes the folders" 2>&1 || true; } | grep "prod-n2.*immutable"
-rm prod/nodes/n2/new.key && kubectl delete secret prod-n2
+kubectl delete pod prod-k2-0 prod-k3-0
+within 60 runs machine-2 k2 n2
+runs machine-4
+step "a stolen machine loses both"
+as_the_page_says "take a machine away"
+within 60 runs machine-2
+sleep 5 && runs machine-2
+for folder in nodes/n2 keepers/k2; do
+	echo new >prod/$folder/new.key
+	{ as_the_page_says "give Kubernetes the folders" 2>&1 || true; } | grep "prod-${folder#*/}.*immutable"
+	rm prod/$folder/new.key && kubectl delete secret "prod-${folder#*/}"
+done
 as_the_page_says "give Kubernetes the folders"
-
-step "on one machine"
 helm uninstall prod --wait --cascade foreground
-chart --set insecureOneMachine=true
+
+step "on five machines"
+as_the_page_says "give each node a machine"
+inside bash -euc "$(page "install the chart" | sed 's/VERSION/*/')"
 ready
+for i in 1 2 3; do runs machine-$i k$i n$i; done
+for i in 4 5; do runs machine-$i n$i; done
+step "an upgrade that forgets the values is refused"
+{ chart_without_values 2>&1 || true; } | grep "k1 runs beside n1"
 printf s3cret | dsvctl secret create DB_PASSWORD -
 
 check_jobs
@@ -82,7 +83,7 @@ refused_for wrong_audience
 
 step "helm upgrade restarts nothing"
 before=$(pods)
-chart --set insecureOneMachine=true,keeper.resources.requests.memory=65Mi
+chart --set keeper.resources.requests.memory=65Mi
 step "nor do new certificates"
 dsvctl certs renew --dir prod >/dev/null
 as_the_page_says "give Kubernetes the folders"
@@ -90,17 +91,19 @@ shows_new() { inside openssl s_client -connect "prod-$1.dsv.svc:8400" </dev/null
 for n in n1 n2 n3 n4 n5; do within 90 shows_new $n; done
 [ "$(pods)" = "$before" ]
 
-step "while a node is off, no other node and no keeper is evicted"
-kubectl cordon machine
-evict prod-n1-0 | grep -q Success
-stay() { for pod in prod-n2-0 prod-k1-0; do { evict $pod || true; } | grep "disruption budget"; done; }
-stay
-kubectl uncordon machine
+step "a drain takes a node and its keeper, writes go on, and no other pod is evicted"
+kubectl drain machine-1 --timeout=120s
+runs machine-1
+within 30 eval 'printf third | dsvctl secret put WHILE_DRAINED -'
+stay() { for id in "$@"; do { evict "prod-$id-0" || true; } | grep "disruption budget"; done; }
+stay n2 n4 k2
+kubectl uncordon machine-1
+within 60 runs machine-1 k1 n1
 ready
-step "nor while it is stopped"
+step "nor is a node while another is stopped"
 kubectl scale statefulset prod-n1 --replicas=0
 kubectl wait pod prod-n1-0 --for=delete && sleep 2
-stay
+stay n2 n4
 kubectl scale statefulset prod-n1 --replicas=1
 ready
 
@@ -114,17 +117,24 @@ sort answers | uniq -c
 [ "$(sort -u answers)" = 200 ]
 [ -z "$(comm -12 <(sort <<<"$before") <(pods | sort))" ]
 
-step "n6 takes the place of n2"
+step "n6 takes the place of n2, on a new machine, and k2 follows"
+start_machines 6
+kubectl label node machine-6 node-restriction.kubernetes.io/dsv-prod=n6
 dsvctl member replace n2 n6=prod-n6.dsv.svc --dir prod --with prod/operator-1.key >replace.log 2>&1 &
 command=$!
 within 60 grep 'prod-n6' prod/cluster.yaml
 within 60 test -f prod/nodes/n6/dsv.yaml
 as_the_page_says "give Kubernetes the folders"
-chart --set insecureOneMachine=true
+chart
 wait $command || { cat replace.log; false; }
-chart --set insecureOneMachine=true
+{ chart 2>&1 || true; } | grep "has no node n2"
+sed -i s/n2/n6/ values.yaml
+chart
 within 60 eval '! kubectl get pod prod-n2-0'
+kubectl delete pod prod-k2-0
+within 60 runs machine-6 k2 n6
 ready
+kubectl delete node machine-2
 
 step "all is lost but three backups"
 for id in n1 n3 n4; do DSV_ADMIN_TOKEN_FILE=prod/admin.token dsvctl backup $id --out backup-$id --cluster prod/people/cluster.yaml; done
@@ -138,13 +148,12 @@ volumes 7 8 9 10 11
 broker
 for id in n1 n3 n4; do
 	export id
-	kubectl label --overwrite node machine node-restriction.kubernetes.io/dsv-prod=$id
 	dsvctl $(grep -o "backup get backup-$id.*--out" restore.log) $id/data
 	page "open a volume" | sed 's#busybox:1#example.com/busybox:1#' | inside bash -eu
 	as_the_page_says "fill a volume"
 done
 as_the_page_says "give Kubernetes the folders"
-chart --set insecureOneMachine=true
+chart
 sealed() { inside curl -skm 3 "https://prod-$1.dsv.svc:8400/readyz" | grep "seal failed.*$2"; }
 for n in n1 n3 n4; do within 180 sealed $n custodians; done
 for n in n5 n6; do within 180 sealed $n log; done
@@ -155,7 +164,7 @@ ready
 
 step "the power is cut, and people open the nodes from outside"
 power_off
-power_on
+power_on 1 3 4 5 6
 for n in n1 n3 n4 n5 n6; do within 180 sealed $n custodians; done
 echo "nameserver 127.0.0.1" >resolv.conf # which answers nothing
 as_the_page_says "reach the nodes from outside" >forward.log 2>&1
