@@ -2,11 +2,14 @@
 # Both commands, static and with the patched Badger, their licence texts, and a CA bundle. Every process
 # runs as 1000:1000, as the Kafka image does, so that all can read what `dsvctl init` writes.
 
-FROM golang:1.26 AS build
+# Go compiles for the other architecture, so no step needs an emulator.
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
+ARG TARGETARCH
+ENV GOARCH=$TARGETARCH
 # A cached base image may have a Go that lacks security fixes.
 RUN GOTOOLCHAIN=$(tools/toolchain.sh) CGO_ENABLED=0 tools/dist/build.sh /out/usr/local/bin
 RUN GOTOOLCHAIN=$(tools/toolchain.sh) tools/dist/notices.sh /out/usr/share/doc/dsv

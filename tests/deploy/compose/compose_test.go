@@ -182,7 +182,7 @@ func testDockerfile(t *testing.T) {
 		t.Fatal(err)
 	}
 	lang := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindSubmatch(mod)[1]
-	for _, want := range []string{"FROM golang:" + string(lang) + " AS build", "CGO_ENABLED=0", "FROM scratch", "-t /out/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt"} {
+	for _, want := range []string{" golang:" + string(lang) + " AS build", "CGO_ENABLED=0", "FROM scratch", "-t /out/etc/ssl/certs /etc/ssl/certs/ca-certificates.crt"} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the Dockerfile lacks %q", want)
 		}
