@@ -148,7 +148,7 @@ func hint(e *dsv.Error) string {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](e)
 	switch {
 	case ok && invalid.Reason == x509.Expired:
-		return "if this machine's clock is right, that certificate has expired: dsvctl certs renew --dir DIR makes new ones"
+		return "if this machine's clock is right, that certificate has expired: dsvctl certs renew --dir DIR --push replaces it"
 	case isUnknownCA && e.Code == dsv.CodeLogUnavailable:
 		return "a Kafka that others run has its own CA: name its certificate in the topology, as log.kafka.ca"
 	case isUnknownCA:

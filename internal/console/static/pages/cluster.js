@@ -161,7 +161,7 @@ function certificateTable({ certificates = [] }) {
       ],
       Infinity,
     ),
-    command("dsvctl certs renew --dir DIR"),
+    command("dsvctl certs renew --dir DIR --push"),
   ];
 }
 
