@@ -286,7 +286,7 @@ test-brokers: build ## five containers get both packages, and their brokers are 
 	tests/deploy/systemd/brokers.sh
 
 .PHONY: test-worst-days
-test-worst-days: build ## the default installation lives through power cuts, lost disks, a lost log and a restore, by the manual (root on Debian, Maven)
+test-worst-days: build ## the default installation lives through an upgrade, renewals, power cuts, lost disks, a lost log and a restore, by the manual (root on Debian, Maven)
 	tests/deploy/systemd/worst_days.sh $(DAYS)
 
 .PHONY: test-kubernetes

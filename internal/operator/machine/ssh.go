@@ -94,7 +94,7 @@ func (s SSH) stream(ctx context.Context, host string, send func(io.Writer) error
 	case code == exitOfSSH:
 		return stdout, fmt.Errorf("%s (SSH must log in without a question; --ssh sets its options)", said)
 	case code == exitNoProgram:
-		return stdout, fmt.Errorf("%s (the machine needs the package of DSV, and sudo unless you log in as root)", said)
+		return stdout, fmt.Errorf("%s (the machine needs DSV, which dsvctl install --package gives it, and sudo unless you log in as root)", said)
 	case said != "":
 		return stdout, errors.New(said)
 	}

@@ -73,7 +73,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	if err == nil && o.Offline && !Exists(d.Layout().Token()) { // with a token, the log was made before
 		d.Printf("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
 		if o.Bundles && d.Topology.bundlesBrokers() {
-			d.Printf("With the package dsv-kafka on the brokers' machines, dsvctl install --dir %s does all that.", ShellWord(d.Dir))
+			d.Printf("dsvctl install --dir %s --package dsv.deb dsv-kafka.deb does all that.", ShellWord(d.Dir))
 		}
 	}
 	return err

@@ -100,14 +100,14 @@ func (d *Directory) printBundles() {
 		}
 	}
 	_ = w.Flush()
-	d.Printf("Install them through SSH: dsvctl install --dir %s\nOr on each machine, as root: dsvctl install BUNDLE\n", ShellWord(d.Dir))
+	d.Printf("Install them through SSH: dsvctl install --dir %s --package FILE…\nOr on each machine that has DSV, as root: dsvctl install BUNDLE\n", ShellWord(d.Dir))
 }
 
 // PrintNewNode prints how to start a node that joins.
 func (d *Directory) PrintNewNode(n Node) {
 	d.printBackupCredentials()
 	if Exists(d.Layout().Bundle(n.Host)) {
-		d.Printf("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nWithout SSH, its bundle is %s, and its folder %s.",
+		d.Printf("Install and start %s now, in another terminal: dsvctl install --dir %s %s\nAdd --package dsv.deb if the machine lacks DSV. Without SSH, its bundle is %s, and its folder %s.",
 			n.ID, ShellWord(d.Dir), ShellWord(n.Host), d.Layout().Bundle(n.Host), d.Layout().Node(n.ID))
 		return
 	}
