@@ -159,14 +159,14 @@ func (u *Update) stop(ctx context.Context, steps []step, failed int, fault error
 		return refuse("%v", fault)
 	}
 	if u.Stage != setup.InService { // The steps of a new cluster say themselves how to go on.
-		return fault
+		return afterChanges(fault)
 	}
 	u.Printf("\nStopped at step %d of %d. The steps before it are done, and none after it has begun.", failed+1, len(steps))
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closingTime)
 	defer cancel()
 	u.Printf("%s", u.AskNodes(closing).describe())
 	u.Printf("To go on, mend the fault and run the same command again. To go back, run it with the previous packages.")
-	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fault.Error())
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, afterChanges(fault).Error())
 }
 
 func (u *Update) upload(ctx context.Context, t *target) error {
@@ -203,6 +203,15 @@ func onAll(targets []*target, work func(*target) error) error {
 }
 
 const nothingChanged = "nothing was changed: "
+
+// afterChanges corrects the refusal of a step that other steps have preceded.
+func afterChanges(err error) error {
+	e, ok := errors.AsType[*dsv.Error](err)
+	if !ok || !strings.HasPrefix(e.Detail, nothingChanged) {
+		return err
+	}
+	return dsv.E(e.Kind, e.Code, strings.TrimPrefix(e.Detail, nothingChanged))
+}
 
 // refuse returns an error that comes before any change.
 func refuse(format string, a ...any) error {

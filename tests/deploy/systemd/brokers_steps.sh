@@ -10,7 +10,7 @@ install_cluster() {
 
 	# The doctor's checks come before any change.
 	on vault4 'cp /etc/hosts hosts; sed -i "s/^.* vault4$/127.0.1.1 vault4/" /etc/hosts'
-	on vault3 'systemd-run --quiet --unit squatter systemd-socket-activate --listen 9094 true'
+	on vault3 'systemd-run --quiet --unit squatter systemd-socket-activate --accept --listen 9094 true'
 	refused 'vault4 resolves to' follow install/README.md '2. Install and start it'
 	grep 'another program listens on port 9094' refusal
 	on vault1 'test ! -e /usr/bin/dsvctl -a ! -e /etc/dsv -a ! -e /var/cache/dsv-install'
