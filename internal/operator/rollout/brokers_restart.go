@@ -3,9 +3,12 @@ package rollout
 import (
 	"context"
 	"crypto/x509"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -37,6 +40,7 @@ func (r *Rollout) PackagedBrokers(ctx context.Context) []string {
 func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func() error) error {
 	before := r.brokerProcesses(ctx, hosts)
 	pushErr := push()
+	absent := lists.FilterMap(r.Brokers, func(b Broker) (string, bool) { return b.Host, b.Compromised })
 	var outdated []string
 	for i, after := range r.brokerProcesses(ctx, hosts) {
 		switch {
@@ -44,7 +48,10 @@ func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func()
 			return ctx.Err()
 		case after == nil && pushErr == nil:
 			return unfinished("%s has the certificates, but does not say whether its broker uses them", hosts[i])
+		case after != nil && after.Fails(): // systemd starts it again, with the new files.
+			continue
 		case after == nil || !after.Runs():
+			absent = append(absent, hosts[i])
 			continue
 		}
 		// The dsvctl of an earlier release leaves no trace of a replaced CA.
@@ -55,6 +62,12 @@ func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func()
 	}
 	if len(outdated) == 0 {
 		return pushErr
+	}
+	if len(absent) > 0 && len(r.withExpiredCertificate(ctx, outdated)) == 0 {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, fmt.Sprintf("the brokers on %s still run with their old certificates, "+
+			"because writes need them while that on %s is away. Start or replace that one, and run dsvctl certs push. "+
+			"If that cannot wait, run systemctl restart dsv-kafka on each in turn, which pauses writes",
+			strings.Join(outdated, ", "), strings.Join(absent, ", ")))
 	}
 	if err := r.restartBrokers(ctx, outdated); err != nil {
 		return err
@@ -75,10 +88,7 @@ func (r *Rollout) brokerProcesses(ctx context.Context, hosts []string) []*machin
 // restartBrokers restarts the brokers of hosts, each while all brokers are in sync. Those with an expired certificate
 // go first and at once: nobody can connect to them, so they can neither be asked nor get in sync.
 func (r *Rollout) restartBrokers(ctx context.Context, hosts []string) error {
-	expired := lists.FilterMap(hosts, func(host string) (string, bool) {
-		shown := r.shownBy(ctx, host)
-		return host, shown != nil && time.Now().After(shown.NotAfter)
-	})
+	expired := r.withExpiredCertificate(ctx, hosts)
 	errs := make([]error, len(expired))
 	lists.Parallel(expired, func(i int, host string) {
 		r.Printf("%s: restarting the broker at once, because its certificate has expired", host)
@@ -101,6 +111,13 @@ func (r *Rollout) restartBrokers(ctx context.Context, hosts []string) error {
 		}
 	}
 	return r.awaitAll(ctx)
+}
+
+func (r *Rollout) withExpiredCertificate(ctx context.Context, hosts []string) []string {
+	return lists.FilterMap(hosts, func(host string) (string, bool) {
+		shown := r.shownBy(ctx, host)
+		return host, shown != nil && time.Now().After(shown.NotAfter)
+	})
 }
 
 func (r *Rollout) restartBroker(ctx context.Context, host string) error {

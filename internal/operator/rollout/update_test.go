@@ -209,3 +209,16 @@ func TestRenewalRestartsTheBrokersAlsoAfterTheExpiry(t *testing.T) {
 		})
 	}
 }
+
+func TestRenewalLeavesTheBrokersRunningWhileOneIsAway(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		setuptest.Must(t, f.dir.Renew(0))
+		f.hosts["m2"].processes[bundle.Broker].stopped = true
+		hosts := []string{"m1", "m2", "m3"}
+		began := time.Now()
+		err := f.update("1").ReloadBrokers(t.Context(), hosts, func() error { return f.pushCertificates(t.Context(), hosts) })
+		if got := f.restarts(); got != "" || !strings.Contains(fmt.Sprint(err), "on m1, m3 still run") || time.Since(began) > 0 {
+			t.Errorf("%v after the restarts %q and %s", err, got, time.Since(began))
+		}
+	})
+}
