@@ -21,8 +21,12 @@ const (
 func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
 
 // Groupable reports whether a GROUP may have this transaction: each of its operations changes only a few rows.
-func (p *Prepare) Groupable() bool {
-	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) == 0
+func (p *Prepare) Groupable() bool { return p.Batchable() && len(p.Checks) == 0 }
+
+// Batchable reports whether this transaction may be prepared together with others, under one signature of each holder.
+// If it has a check, it still needs a COMMIT of its own.
+func (p *Prepare) Batchable() bool {
+	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= 1
 	return p.void == "" && small && !slices.ContainsFunc(p.Msg.GetOps(), needsOwnRecord)
 }
 

@@ -277,7 +277,15 @@ func (g *group) commitReady() {
 		}
 	}
 	for _, members := range byPartition(ready) {
-		g.commit(members)
+		var shared []*attempt
+		for _, a := range members {
+			if a.prepare.Groupable() {
+				shared = append(shared, a)
+			} else {
+				g.commit([]*attempt{a})
+			}
+		}
+		g.commit(shared)
 	}
 	g.release(func(a *attempt) bool { return slices.Contains(ready, a) })
 }
