@@ -64,10 +64,11 @@ type readState struct {
 	ns      dsv.Namespace
 	queries []direct.ReadQuery
 
-	items   []direct.Item
-	results []request.ReadResult
-	pending bool // a write may have been hidden, or may still be decided
-	err     error
+	items     []direct.Item
+	results   []request.ReadResult
+	pending   bool // a write may have been hidden, or may still be decided
+	mayRemove bool // a staged write that is pending may do more than add a version
+	err       error
 }
 
 func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (readState, error) {
@@ -150,6 +151,7 @@ func (r *readState) mergeProgress(a agreement) {
 			continue
 		}
 		r.pending = r.pending || progress.Pending
+		r.mayRemove = r.mayRemove || progress.Pending && !progress.OnlyPuts
 		for i := range r.results {
 			result := &r.results[i]
 			result.Lag = max(result.Lag, progress.Lag)

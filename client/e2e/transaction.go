@@ -19,9 +19,12 @@ type transaction struct {
 	request.Write
 	s            *session
 	requestedOps []dsv.Op
-	key          string // the idempotency key as the caller has given it
+	key          string // the idempotency key as the caller has given it, or the one after the rounds that were overtaken
 	compare      request.Comparison
 	suspects     []dsv.NodeID // holders whose response to Begin has led to an invalid PREPARE
+
+	update         request.Update
+	distrustsBegin bool // what Begin says of the live version may be stale or false, so the holders have to agree on it
 
 	// A successful run sets these. A write that is skipped as unchanged has no verdict.
 	written []dsv.Written
@@ -109,20 +112,21 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	if expired != nil {
 		return expired
 	}
-	todo := t.Write
-	same, position, err := t.findUnchanged(ctx, begun)
+	todo, found, err := t.plan(ctx, c, begun)
 	if err != nil {
 		return err
 	}
-	if same != nil {
-		if !t.NeedsLog() {
-			t.written = t.UnchangedResult(same.Public, position)
-			return nil
-		}
-		todo = t.AsKeep(same.Number)
+	if todo == nil {
+		t.written = t.UnchangedResult(found.Live, found.Position)
+		return nil
 	}
 	a := &attempt{t: t, cluster: c}
-	if err := a.prepare(ctx, &todo, gateway, begun); err != nil {
+	err = a.prepare(ctx, todo, gateway, begun)
+	if dsv.KindOf(err) == dsv.KindDenied && found.Compared && !t.distrustsBegin {
+		t.distrustsBegin = true // The check needs the right to read, which only one holder may have affirmed.
+		return errRetryNow
+	}
+	if err != nil {
 		return t.suspectGateway(c, gateway, err)
 	}
 	verdict, err := a.commit(ctx)
@@ -167,6 +171,9 @@ func (t *transaction) applyVerdict(ctx context.Context, v direct.Verdict) error 
 		return errRetryNow
 	case st.State == meta.TxCommitted:
 		return t.succeed(v)
+	case t.WasOvertaken(st):
+		t.update.Overtaken()
+		return t.startOver(v.Tx)
 	case st.DuplicateOf.IsZero():
 		return t.Rejection(st)
 	case st.Code == dsv.CodeIdempotencyReuse, len(t.Checks) > 0:

@@ -83,7 +83,8 @@ type Item struct {
 type Progress struct {
 	NotFinal []int         `json:"not_final,omitempty"` // indexes of items
 	Lag      time.Duration `json:"lag_ns,omitempty"`
-	Pending  bool          `json:"pending,omitempty"` // a staged write may still be decided
+	Pending  bool          `json:"pending,omitempty"`   // a staged write may still be decided
+	OnlyPuts bool          `json:"only_puts,omitempty"` // each such write would only add a version; earlier releases never say so
 }
 
 // Name names a secret, or without a key all in and below a namespace.
@@ -137,6 +138,10 @@ type BeginResponse struct {
 	KeyUsed    bool          `json:"key_used,omitempty"`
 	PaddedSize int           `json:"padded_size,omitempty"` // of the first secret's live version, if the caller may read it
 	Trims      bool          `json:"trims,omitempty"`       // writes of that secret destroy old versions
+
+	// An earlier release sets neither of these.
+	Unreadable bool    `json:"unreadable,omitempty"` // the caller may not read the first secret
+	Live       *uint64 `json:"live,omitempty"`       // otherwise, the number of its live version, or 0 if it has none
 }
 
 // Prepare is the first part of a prepare request. The PREPARE and the holder's shards follow it.

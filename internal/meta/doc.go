@@ -87,7 +87,7 @@
 //  2. Each operation meets the precondition of its kind, finds the version that it expects, and may change the
 //     metadata as it asks.
 //  3. Each secret that a check names has the version that the check says. The checks are the request's
-//     request.Meta.Preconditions, about secrets that it has only read.
+//     request.Meta.Preconditions, or the version that a request.Update has compared its value with.
 //
 // Operations count from 0 in dsv.ShareSet, and from 1 in
 // TxStatus.FailedOp.

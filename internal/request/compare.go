@@ -1,61 +1,12 @@
 package request
 
 import (
-	"context"
 	"slices"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
-
-// CompareTimeout bounds a read whose value is only compared.
-const CompareTimeout = 500 * time.Millisecond
-
-// Under max_versions, a comparison that an undecided write keeps in doubt is repeated up to maxRecompares times, at
-// this interval.
-const (
-	maxRecompares     = 6
-	recompareInterval = 250 * time.Millisecond
-)
-
-var errInDoubt = &dsv.Error{
-	Kind:       dsv.KindUnavailable,
-	Code:       dsv.CodeNotReady,
-	Detail:     "the secret has this value, but another write to it is undecided. Nothing took effect: try again",
-	RetryAfter: time.Second,
-}
-
-// ReadToCompare calls read with a timeout of CompareTimeout. read fetches the current value of the secret that is being
-// updated. It reports inDoubt if the value is the same, but an undecided write may replace it.
-//
-// An update that stays in doubt is normally written. But if trims reports that writes destroy old versions, a needless
-// version would cost an older one, so read is called again with all the time that ctx has. If the doubt remains, the
-// update must fail with the returned error, which asks for a retry.
-func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (inDoubt bool, _ error)) error {
-	short, cancel := context.WithTimeout(ctx, CompareTimeout)
-	defer cancel()
-	inDoubt, err := read(short)
-	timedOut := err != nil && short.Err() != nil
-	if !timedOut && !inDoubt || !trims() {
-		return nil
-	}
-	if timedOut {
-		inDoubt, _ = read(ctx) // A value that is lost must not keep its successor from being written.
-	}
-	for n := 0; inDoubt && n < maxRecompares && sleep.For(ctx, recompareInterval); n++ {
-		inDoubt, _ = read(ctx)
-	}
-	if ctx.Err() != nil {
-		return ErrTimeout
-	}
-	if inDoubt {
-		return errInDoubt
-	}
-	return nil
-}
 
 // Comparison says what must be equal for an update or put to be skipped as unchanged.
 type Comparison uint8
@@ -126,21 +77,6 @@ func (w *Write) NeedsLog() bool {
 // UnchangedResult returns the result of an unchanged write that does not need the log. version is a public number.
 func (w *Write) UnchangedResult(version uint64, position dsv.Position) []dsv.Written {
 	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: position}}
-}
-
-// AsKeep returns the KEEP transaction for an unchanged write that needs the log. It stores only its result, and no new version.
-func (w *Write) AsKeep(number uint64) Write {
-	op := w.Ops[0]
-	keep := *w
-	keep.Ops = []Op{{
-		Kind:          metapb.OpKind_KEEP,
-		RequestedKind: op.Kind,
-		Key:           op.Key,
-		IfVersion:     op.IfVersion,
-		Version:       number,
-		Options:       op.Options,
-	}}
-	return keep
 }
 
 // CheckReplay returns nil if w repeats first, the transaction stored under its idempotency key, and so gets the same

@@ -176,6 +176,7 @@ func (h Holder) lookupAll(ctx context.Context, q direct.Read, ns dsv.Namespace, 
 		return nil, err
 	}
 	progress.Pending = r.pending
+	progress.OnlyPuts = r.pending && !r.mayRemove
 	progress.Lag = h.server.freshness.Lag(p)
 	for i, o := range options {
 		if h.server.secrets.notFinal(o, *h.session.Direct.Snapshot) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,12 +45,17 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 	out.T0 = h.server.partitions.EstimateE(p)
 	err = h.server.db.View(func(tx store.Txn) (err error) {
 		out.Basis, err = w.ReadBasis(tx, conf)
-		if err != nil || !h.session.Can(OnSecret(auth.Read, w.Path(0))) {
+		out.Unreadable = !h.session.Can(OnSecret(auth.Read, w.Path(0)))
+		if err != nil || out.Unreadable {
 			return err
 		}
-		live, _, err := meta.Newest(tx, p, w.Path(0))
+		live, exists, err := meta.Newest(tx, p, w.Path(0))
 		if err != nil {
 			return err
+		}
+		out.Live = new(uint64)
+		if exists && live.At(time.Now().UnixMicro()).Live() {
+			*out.Live = live.PublicNumber()
 		}
 		out.PaddedSize = live.PaddedSize
 		out.Trims, err = meta.WritesTrim(tx, conf.Partitions, w.Path(0))

@@ -20,6 +20,21 @@ func (sec *Secrets) IdempotencyKeyState(s *Session, ns dsv.Namespace, key string
 	return request.KeyStateOf(st), err
 }
 
+// firstOutcome returns the transaction whose outcome answers a repeated request, as far as this node has applied the
+// log. It passes over the rounds that were overtaken, and gives req the idempotency key that follows them.
+func (sec *Secrets) firstOutcome(s *Session, req *txn.Request) (first dsv.TxID, known bool, err error) {
+	for {
+		if first, known, err = sec.runner.LookupIdempotencyKey(&req.Write); !known {
+			return first, false, err
+		}
+		st, err := sec.lookupTx(first)
+		if err != nil || !req.WasOvertaken(st) {
+			return first, true, err
+		}
+		req.IdempotencyKey = request.ScopedKey(s.Signer.Chain, request.KeyAfter(first))
+	}
+}
+
 // replayOutcome answers a repeated request with the outcome of the first one. Both must have the same operations. Their
 // values must be equal too, as far as the caller may read them and they can be read in time.
 func (sec *Secrets) replayOutcome(

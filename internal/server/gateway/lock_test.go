@@ -37,21 +37,3 @@ func TestLocksAndConditionsOfPutsNeedTheirLevel(t *testing.T) {
 		kind(t, "a conditional put", err, dsv.KindInvalid)
 	})
 }
-
-func TestASlowComparisonTrimsNothing(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[0]
-		put(t, n, "K", "v")
-		for _, o := range c.Nodes[1:] {
-			c.Net.DelayBoth(o.Host, n.Host, 300*time.Millisecond)
-		}
-		for _, limit := range []int64{0, 2} {
-			_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{MaxVersions: &limit}, gateway.Meta{})
-			c.Must(err)
-			time.Sleep(5 * time.Second)
-			if w := put(t, n, "K", "v"); w.Unchanged != (limit > 0) {
-				t.Errorf("with max_versions %d: %+v", limit, w)
-			}
-		}
-	})
-}

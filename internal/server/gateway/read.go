@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -11,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -73,7 +75,8 @@ type result struct {
 	states    map[int]state.ShardState // what the holders reported of their shards, by rank
 	position  dsv.Position
 	pending   bool // see confirmation.pending
-	undecided bool // pending is set, and only because of a write, which will be decided or expire
+	mayRemove bool // see confirmation.mayRemove
+	lost      bool // the read has failed, although as many holders have answered as a write needs
 }
 
 // quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
@@ -163,7 +166,18 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	}
 	res, err := r.run(ctx)
 	r.auditFetch(err)
+	res.lost = err != nil && r.valueLost(err)
 	return res, err
+}
+
+// valueLost reports whether the read has failed because of the matched version's shards, and not because too few
+// holders have answered in time.
+func (r *quorumRead) valueLost(err error) bool {
+	if !r.needsShards() || r.request.Set != r.match.shareSet() {
+		return false
+	}
+	tooFew := len(r.shards.states) >= r.secrets.member.Quorum.W && r.shards.count() < r.k
+	return tooFew || errors.Is(err, shard.ErrCorrupt)
 }
 
 func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
@@ -278,7 +292,7 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 		value:     value,
 		states:    r.shards.states,
 		pending:   r.pending,
-		undecided: r.pending && r.toleratesFalseReply(),
+		mayRemove: r.mayRemove,
 		position:  dsv.Position{Partition: r.partition, Offset: r.offset},
 	}, r.match.err
 }

@@ -32,6 +32,17 @@ type confirmation struct {
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
 	pending bool
+	// mayRemove is set if a write that a holder has named, and that is pending, may do more than add a version.
+	mayRemove bool
+}
+
+// notePending records that the read does not wait for the staged writes.
+func (c *confirmation) notePending() {
+	c.pending = c.pending || c.stagedTruncated || len(c.staged) > 0
+	c.mayRemove = c.mayRemove || c.stagedTruncated
+	for _, write := range c.staged {
+		c.mayRemove = c.mayRemove || !write.effect.OnlyAdds
+	}
 }
 
 // countReply adds what a holder's reply says about the newest state to the confirmation.
@@ -78,8 +89,8 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	nothingNew := len(r.staged) == 0 && r.decidedOffset <= r.applied
 	switch err := r.catchUp(ctx); {
 	case errors.Is(err, errPending):
-		r.confirmed = true // A comparison makes no use of a pending result, so any state will do.
-		r.pending = true
+		r.confirmed = true // The log will check the version that a comparison has found, so any state will do.
+		r.notePending()
 		return nil
 	case err != nil:
 		return err
@@ -122,7 +133,7 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	if err != nil {
 		return r.explainBarrierError(ctx, err)
 	}
-	r.pending = r.pending || r.stagedTruncated || len(r.staged) > 0
+	r.notePending()
 	clear(r.staged)
 	r.stagedTruncated = false
 	return nil

@@ -18,7 +18,7 @@ func (r *quorumRead) sendRequests(ctx context.Context) {
 	clear(r.shards.states)
 	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, ShardOnly: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
-	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero())
+	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero() || r.q.purpose == dsv.AuditCompare)
 	if r.wantsValue() {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number

@@ -103,8 +103,9 @@ func (r *quorumRead) countOwnStaged() (skipped bool) {
 				continue
 			}
 		}
-		for _, t := range own.Staged {
-			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key}, corroborated: true}
+		for j, t := range own.Staged {
+			onlyAdds := len(keys) == 1 && j < len(own.Effects) && own.Effects[j].OnlyAdds
+			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key, OnlyAdds: onlyAdds}, corroborated: true}
 		}
 		if len(r.staged) >= replica.MaxStaged {
 			r.stagedTruncated = true

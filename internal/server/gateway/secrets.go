@@ -40,6 +40,9 @@ type Secrets struct {
 	readTransit  limit.Queue // bytes in transit from each holder, by token
 	writeTransit limit.Queue // bytes in transit to each holder, by token
 	logLimiter   limit.LogLimiter
+
+	updateTurns limit.Queue // one overtaken update at a time, for each secret under max_versions
+	contended   contention
 }
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {

@@ -4,17 +4,12 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
-	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // Write makes one change to one secret. An update or put of the value that is current already, by a caller who may read
@@ -92,7 +87,7 @@ func (sec *Secrets) runAudited(
 
 // transact has txn.Runner.Run commit a write, unless its idempotency key already has an outcome. If compare asks for
 // it, an update to the value that the secret already has writes nothing, except for the outcome that an idempotency key
-// has to keep.
+// has to keep. Such an update starts over whenever another write overtakes it: see request.Update.
 //
 // A request with preconditions never gets the outcome of an earlier try, because it may have read older versions than
 // that try did. It gets request.ErrIdempotencyKeyReused, and its caller reads again.
@@ -102,58 +97,56 @@ func (sec *Secrets) transact(
 	defer func() { err = absenceExplainer{sec.db, sec.partitions, s}.explainRejection(&req.Write, err) }()
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	first, known, err := sec.runner.LookupIdempotencyKey(&req.Write)
-	if err != nil {
-		return nil, dsv.Position{}, err
-	}
-	if known && len(req.Checks) == 0 {
-		return sec.replayOutcome(ctx, s, req, first)
-	}
-	if err := req.CheckExpiries(); err != nil {
-		return nil, dsv.Position{}, err
-	}
-	toRun := req
-	if compare != request.CompareNothing {
-		if err := sec.runner.Admit(req); err != nil { // Refuse early: the read can take long.
+	u := &update{secrets: sec, session: s, req: req, compare: compare}
+	defer u.close()
+	for {
+		first, known, err := sec.firstOutcome(s, req)
+		if err != nil {
 			return nil, dsv.Position{}, err
 		}
-		sec.runner.Announce(req)
-		defer req.Withdraw()
-		same, pos, err := sec.findUnchanged(ctx, s, req, compare)
-		switch {
-		case err != nil:
-			return nil, pos, err
-		case same.Number == 0: // The value counts as different, so the write runs as it is.
-		case !req.NeedsLog():
-			return req.UnchangedResult(same.PublicNumber(), pos), pos, nil
-		default: // A KEEP goes through the log in place of the update, and adds no version.
-			keep := *req
-			keep.Write = req.AsKeep(same.Number)
-			toRun = &keep
+		if known && len(req.Checks) == 0 {
+			return sec.replayOutcome(ctx, s, req, first)
 		}
+		if err := req.CheckExpiries(); err != nil {
+			return nil, dsv.Position{}, err
+		}
+		toRun, found, err := u.plan(ctx)
+		if err != nil {
+			return nil, dsv.Position{}, err
+		}
+		if toRun == nil {
+			return req.UnchangedResult(found.Live, found.Position), found.Position, nil
+		}
+		res, err := sec.run(ctx, s, toRun)
+		switch {
+		case req.WasOvertaken(res.Status):
+			u.Overtaken()
+		case err != nil:
+			return nil, dsv.Position{}, err
+		case res.Status.State == meta.TxCommitted:
+			return sec.writeResults(req, res.Status, res.Tx, res.Position), res.Position, nil
+		case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
+			return nil, dsv.Position{}, request.ErrIdempotencyKeyReused
+		}
+		// Otherwise the log has found an earlier write with the idempotency key, and the next round looks it up.
 	}
-	release, err := acquireTransit(ctx, &sec.writeTransit, s, sec.transitSize(toRun))
+}
+
+// run is txn.Runner.Run within the caller's share of the bytes in transit.
+func (sec *Secrets) run(ctx context.Context, s *Session, req *txn.Request) (txn.Result, error) {
+	release, err := acquireTransit(ctx, &sec.writeTransit, s, sec.transitSize(req))
 	if err != nil {
-		return nil, dsv.Position{}, err
+		return txn.Result{}, err
 	}
-	defer func() { release() }() // A decided write must not wait for its last holder, which may be down.
-	res, err := sec.runner.Run(ctx, toRun)
+	res, err := sec.runner.Run(ctx, req)
 	if err == nil && hook.FailPoint(hook.AfterDecision) {
 		err = hook.ErrDropped
 	}
 	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
-		release = releaseAfterSending(toRun.InFlight, release)
+		release = releaseAfterSending(req.InFlight, release)
 	}
-	// Without an error, the write has either committed, or the log has found an earlier one with its idempotency key.
-	switch {
-	case err != nil:
-		return nil, dsv.Position{}, err
-	case res.Status.State == meta.TxCommitted:
-		return sec.writeResults(req, res.Status, res.Tx, res.Position), res.Position, nil
-	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
-		return nil, dsv.Position{}, request.ErrIdempotencyKeyReused
-	}
-	return sec.replayOutcome(ctx, s, req, res.Status.DuplicateOf)
+	release() // A decided write must not wait for its last holder, which may be down.
+	return res, err
 }
 
 // transitSize estimates the bytes that a request sends to each holder, up to maxTransit.
@@ -174,64 +167,4 @@ func releaseAfterSending(sent *sync.WaitGroup, release func()) func() {
 			release()
 		}()
 	}
-}
-
-// findUnchanged returns the newest version if an update would only write its value again, and otherwise the zero
-// Version. It makes a strict read before the write begins, so that nothing is stored for an update that changes
-// nothing. It compares only for a caller who may read the value.
-//
-// In case of doubt the value counts as different, and the log decides. That is so if the value cannot be read in time
-// (see request.ReadToCompare), if it is not of the version that if_version names, or if another write is pending, which
-// may be decided much later (see replica.ErrOverdue).
-func (sec *Secrets) findUnchanged(
-	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
-) (meta.Version, dsv.Position, error) {
-	ns, op := req.NS, req.Ops[0]
-	path := dsv.Path{NS: ns, Key: op.Key}
-	if !s.Can(OnSecret(auth.Read, path)) {
-		return meta.Version{}, dsv.Position{}, nil
-	}
-	trims := func() bool {
-		trims, _ := replica.Read(sec.db, func(tx store.Txn) (bool, error) { return meta.WritesTrim(tx, sec.partitions.Count(), path) })
-		return trims // A store that cannot be read fails the write itself.
-	}
-	var got result
-	var err error
-	defer func() { got.value.Wipe() }()
-	timeoutErr := request.ReadToCompare(ctx, trims, func(ctx context.Context) (bool, error) {
-		got.value.Wipe()
-		got, err = sec.read(ctx, &query{
-			path:      path,
-			session:   s,
-			verb:      auth.Read,
-			lookup:    sec.versionLookup(s, path, dsv.ReadOptions{}),
-			needValue: true,
-			purpose:   dsv.AuditCompare,
-			onlySize:  shard.PaddedSize(op.Value.Len()),
-		})
-		return err == nil && got.undecided && got.value.Equal(op.Value), err
-	})
-	if timeoutErr != nil {
-		return meta.Version{}, got.position, timeoutErr
-	}
-	if isDenial(err) {
-		return meta.Version{}, got.position, err
-	}
-	if err != nil || got.pending || !got.value.Equal(op.Value) {
-		return meta.Version{}, got.position, nil
-	}
-	inherited, err := sec.shards.InheritedLimits(ns)
-	if err != nil || !compare.Unchanged(op, request.CurrentOf(got.version, inherited), got.value) {
-		return meta.Version{}, got.position, nil
-	}
-	req.Withdraw()
-	// Dishonest holders could hide a write, so the log has to confirm the version.
-	f, err := sec.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index})
-	if err != nil && ctx.Err() != nil {
-		return meta.Version{}, got.position, err
-	}
-	if err != nil || f.Version != got.version.PublicNumber() || f.ValidFrom != foundOf(path, got.version, time.Time{}).ValidFrom {
-		return meta.Version{}, got.position, nil
-	}
-	return got.version, got.position, nil
 }

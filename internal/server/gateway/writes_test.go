@@ -104,38 +104,6 @@ func TestUnchangedIsProven(t *testing.T) {
 	})
 }
 
-// Two equal writes at one moment: each is told a version that holds its value.
-func TestEqualWritesAtOnce(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		put(t, c.Nodes[0], "K", "start")
-		for i := range 10 {
-			var wg sync.WaitGroup
-			v := fmt.Sprint("v", i)
-			out := make([]dsv.Written, 4)
-			for j := range out {
-				wg.Go(func() {
-					var err error
-					if out[j], err = send(c.Nodes[j], dsv.OpUpdate, c.Nodes[j].Session(), write("K", v)); err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			wg.Wait()
-			changed := 0
-			for _, w := range out {
-				f, err := get(c.Nodes[4], dsv.ReadOptions{Version: w.Version})
-				value(t, "what it was told", f, err, v, w.Version)
-				if !w.Unchanged {
-					changed++
-				}
-			}
-			if changed == 0 {
-				t.Errorf("round %d: nobody changed anything", i)
-			}
-		}
-	})
-}
-
 // N updates at once make N versions, one create of many wins (I3 of docs/design/invariants.md).
 func TestConcurrentWrites(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

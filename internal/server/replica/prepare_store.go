@@ -98,7 +98,8 @@ func (s *Shards) reserve(q *checkedPrepare) error {
 		return err
 	}
 	index := s.staged[q.Tx.Partition]
-	if slices.ContainsFunc(paths, index.blocked) {
+	// A KEEP changes no path, but it acknowledges a value that the overdue write would replace.
+	if slices.ContainsFunc(paths, index.blocked) || index.blocked(q.Path(0)) {
 		return ErrOverdue
 	}
 	size := int64(q.staged.Bytes)

@@ -1,0 +1,160 @@
+package request
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// CompareTimeout bounds the first read of a value that is only compared.
+const CompareTimeout = 500 * time.Millisecond
+
+// A comparison without a result is repeated up to maxRecompares times. The backoff doubles, which takes 1.3 s in all.
+const (
+	maxRecompares    = 7
+	recompareBackoff = 10 * time.Millisecond
+)
+
+// maxOvertakes is how many changes of its secret an update lets pass before it counts the secret as contended.
+const maxOvertakes = 4
+
+var errInDoubt = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeNotReady,
+	Detail:     "the secret has this value, but another write to it is undecided. Nothing took effect: try again",
+	RetryAfter: time.Second,
+}
+
+// Observation is what an update has found out about the current value of its secret. The zero Observation says that
+// nothing was compared.
+type Observation struct {
+	Compared bool
+	Live     uint64   // the public number of the version that was compared, or 0 if none is live
+	Same     *Current // that version, if the update would only duplicate it; a lost value is never the same
+	Position dsv.Position
+
+	Pending   bool // an undecided write may change the secret, or a dishonest holder may have hidden one
+	MayRemove bool // such a write may do more than add a version
+	Confirmed bool // the log has confirmed that Same is the newest version
+}
+
+// ReadToCompare calls read until it has compared an update with the current value of its secret. A read that fails or
+// is slow proves nothing about that value, and is repeated. So is one that finds the same value beside an undecided
+// write that may remove it, because only a new version would outlast a destroy.
+//
+// If the repetitions do not help, the update is written without a comparison. But if trims reports that writes destroy
+// old versions, a needless version would cost an older one, so the update fails with an error that asks for a retry.
+func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (Observation, error)) (Observation, error) {
+	timeout := CompareTimeout
+	for n := 0; ; n++ {
+		short, cancel := context.WithTimeout(ctx, timeout)
+		found, err := read(short)
+		if short.Err() != nil {
+			timeout *= 4
+		}
+		cancel()
+		inDoubt := found.Same != nil && found.MayRemove
+		switch kind := dsv.KindOf(err); {
+		case err == nil && !inDoubt:
+			return found, nil
+		case err == nil:
+			err = errInDoubt
+		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid:
+			return Observation{}, err
+		case kind != dsv.KindUnavailable && kind != dsv.KindTooMany:
+			err = ErrTimeout // The caller must learn that nothing took effect.
+		}
+		switch {
+		case n == maxRecompares && ctx.Err() == nil && !trims():
+			return Observation{}, nil
+		case n == maxRecompares, !sleep.For(ctx, recompareBackoff<<n):
+			return Observation{}, err
+		}
+	}
+}
+
+// Update takes an update or put through its rounds. In each round, the value is compared with the live version, and the
+// write gets a check that this version is still live. If another write has overtaken it, the log rejects it, and the
+// next round compares again. So identical updates make one version, although the log never sees a value.
+//
+// tests/faults/model/update.pml is its model. The zero Update is ready for the first round.
+type Update struct {
+	overtakes int // the rounds that were lost
+
+	// These are the versions that the first round, the latest round, and the latest lost round have compared.
+	first, latest, rejected uint64
+}
+
+// Overtaken notes that the log has rejected the write that Plan has returned last.
+func (u *Update) Overtaken() {
+	u.overtakes++
+	u.rejected = u.latest
+}
+
+// Repeats reports whether the update has been overtaken before.
+func (u *Update) Repeats() bool { return u.overtakes > 0 }
+
+// Contended reports whether other values keep overtaking the update, so that it may be written without a check. That
+// is allowed only where writes destroy no old versions.
+func (u *Update) Contended(found Observation) bool {
+	differs := found.Compared && found.Same == nil
+	return differs && u.Repeats() && (u.overtakes >= maxOvertakes || found.Live >= u.first+maxOvertakes)
+}
+
+// Plan returns the transaction that w needs after an observation, or nil if it needs none. For a value that is current
+// already, that is a KEEP, which stores only its result.
+func (u *Update) Plan(w Write, found Observation, level uint32) *Write {
+	// If the log has rejected a check of this very state, its clock disagrees with the observer's about an expiry.
+	disputed := u.Repeats() && found.Live == u.rejected
+	if !u.Repeats() {
+		u.first = found.Live
+	}
+	u.latest = found.Live
+
+	op := w.Ops[0]
+	switch {
+	case found.Confirmed && !w.NeedsLog():
+		return nil
+	case found.Confirmed:
+		w.Ops = keep(op, found.Same)
+		return &w
+	case !found.Compared, disputed, level < meta.ChecksLevel:
+		return &w
+	case found.Same != nil:
+		w.Ops = keep(op, found.Same)
+	}
+	if checksItself := op.IfVersion != nil && *op.IfVersion == found.Live; !checksItself {
+		w.Checks = []*metapb.Check{{Key: op.Key.String(), Version: found.Live}}
+	}
+	return &w
+}
+
+func keep(op Op, same *Current) []Op {
+	return []Op{{
+		Kind:          metapb.OpKind_KEEP,
+		RequestedKind: op.Kind,
+		Key:           op.Key,
+		IfVersion:     op.IfVersion,
+		Version:       same.Number,
+		Options:       op.Options,
+	}}
+}
+
+// WasOvertaken reports whether a transaction was a round of w that the log has rejected for the check that Plan adds.
+// Such a rejection is not the outcome of w.
+func (w *Write) WasOvertaken(st meta.TxStatus) bool {
+	isUpdate := len(w.Ops) == 1 && (w.Ops[0].Kind == metapb.OpKind_UPDATE || w.Ops[0].Kind == metapb.OpKind_PUT)
+	checkFailed := st.State == meta.TxRejected && st.Code == dsv.CodeVersionMismatch && st.FailedOp == 0
+	sameRequest := w.IdempotencyKey == "" || slices.EqualFunc(st.Shapes, w.Ops, sameShape)
+	return isUpdate && len(w.Checks) == 0 && checkFailed && sameRequest
+}
+
+// KeyAfter returns the idempotency key under which a request goes on after its round overtaken was rejected. The log
+// has stored that rejection under the round's key, so every copy of the request finds it there and derives the same
+// next key. At most one of them can take effect.
+func KeyAfter(overtaken dsv.TxID) string { return "after " + overtaken.String() }

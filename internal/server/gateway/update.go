@@ -1,0 +1,190 @@
+package gateway
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/server/txn"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// update is the gateway's side of a request.Update: it compares a write with the current value before each round.
+type update struct {
+	request.Update
+	secrets *Secrets
+	session *Session
+	req     *txn.Request
+	compare request.Comparison
+
+	endTurn func() // nil unless the update has its secret's turn
+}
+
+var errNoTurn = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeNotReady,
+	Detail:     "other writes kept changing the secret, which has max_versions. Nothing took effect: try again",
+	RetryAfter: time.Second,
+}
+
+// plan returns the transaction of the next round, or nil if the value is current already and nothing has to be stored.
+// It compares only for a caller who may read the value, so that no other caller can test a guess.
+func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, error) {
+	sec := u.secrets
+	if u.compare == request.CompareNothing || !u.session.Can(OnSecret(auth.Read, u.path())) {
+		return u.req, request.Observation{}, nil
+	}
+	if err := u.awaitTurn(ctx); err != nil {
+		return nil, request.Observation{}, err
+	}
+	if err := sec.runner.Admit(u.req); err != nil { // Refuse early: the read can take long.
+		return nil, request.Observation{}, err
+	}
+	sec.runner.Announce(u.req)
+	found, err := request.ReadToCompare(ctx, u.trims, u.observe)
+	if err != nil {
+		return nil, found, err
+	}
+	if found.Same != nil {
+		u.close() // It changes nothing, so no other write needs to wait for it.
+	}
+	if u.givesUp(found) {
+		return u.req, found, nil
+	}
+	write := u.Plan(u.req.Write, found, sec.partitions.ConfigOf(sec.partitions.PartitionOf(u.req.NS)).Level)
+	if write == nil {
+		return nil, found, nil
+	}
+	toRun := *u.req
+	toRun.Write = *write
+	return &toRun, found, nil
+}
+
+func (u *update) path() dsv.Path { return u.req.Path(0) }
+
+// close lets the writes go on that wait for this one.
+func (u *update) close() {
+	u.req.Withdraw()
+	if u.endTurn != nil {
+		u.endTurn()
+		u.endTurn = nil
+	}
+}
+
+// trims reports whether a new version of the secret destroys an old one, or may do so.
+func (u *update) trims() bool {
+	trims, err := replica.Read(u.secrets.db, func(tx store.Txn) (bool, error) {
+		return meta.WritesTrim(tx, u.secrets.partitions.Count(), u.path())
+	})
+	return trims || err != nil
+}
+
+// awaitTurn queues the overtaken updates of a secret under max_versions. They never give up comparing, and only one of
+// them can win a round, so the others would be staged for nothing.
+func (u *update) awaitTurn(ctx context.Context) (err error) {
+	if !u.Repeats() || u.endTurn != nil || !u.trims() {
+		return nil
+	}
+	deadline, _ := ctx.Deadline() // A round that begins at the last moment would end with an unknown outcome.
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-u.secrets.timeout/4))
+	defer cancel()
+	if u.endTurn, err = u.secrets.updateTurns.Lock(ctx, u.path().String()); err != nil {
+		return errNoTurn
+	}
+	return nil
+}
+
+// givesUp reports whether the update is written without a check, because many clients overwrite its secret with
+// different values. Once one update has found that out, others that meet a pending write need not lose rounds first.
+func (u *update) givesUp(found request.Observation) bool {
+	contended := u.Contended(found)
+	likelyOvertaken := found.Pending && found.Same == nil && u.secrets.contended.has(u.path())
+	if !contended && !likelyOvertaken || u.trims() {
+		return false
+	}
+	if contended {
+		u.secrets.contended.add(u.path())
+	}
+	return true
+}
+
+// observe reads the secret strictly, and compares its value. That happens before the write begins, so that nothing is
+// staged for an update that changes nothing.
+func (u *update) observe(ctx context.Context) (request.Observation, error) {
+	sec, op := u.secrets, u.req.Ops[0]
+	found := request.Observation{Compared: true}
+	newest := sec.versionLookup(u.session, u.path(), dsv.ReadOptions{})
+	got, err := sec.read(ctx, &query{
+		path:    u.path(),
+		session: u.session,
+		verb:    auth.Read,
+		lookup: func(tx store.Txn) (match, error) {
+			m, err := newest(tx)
+			found.Live = 0
+			if m.err == nil {
+				found.Live = m.version.PublicNumber()
+			}
+			return m, err
+		},
+		needValue: true,
+		purpose:   dsv.AuditCompare,
+		onlySize:  shard.PaddedSize(op.Value.Len()),
+	})
+	defer got.value.Wipe()
+	found.Position = got.position
+	found.Pending = got.pending
+	found.MayRemove = got.mayRemove
+	switch {
+	case got.lost, dsv.KindOf(err) == dsv.KindNotFound:
+		return found, nil
+	case err != nil, !got.value.Equal(op.Value):
+		return found, err
+	}
+	inherited, err := sec.shards.InheritedLimits(u.req.NS)
+	current := request.CurrentOf(got.version, inherited)
+	if err != nil || !u.compare.Unchanged(op, current, got.value) {
+		return found, err
+	}
+	found.Same = &current
+	u.req.Withdraw()
+	found.Confirmed = !got.pending && u.isNewestInLog(ctx, got.version)
+	return found, nil
+}
+
+// isNewestInLog reports whether v is the live version at the end of the log. Dishonest holders could hide a write.
+func (u *update) isNewestInLog(ctx context.Context, v meta.Version) bool {
+	f, err := u.secrets.Head(ctx, u.session, u.path(), dsv.ReadOptions{Consistency: dsv.Index})
+	return err == nil && f.Version == v.PublicNumber() && f.ValidFrom == foundOf(u.path(), v, time.Time{}).ValidFrom
+}
+
+// contendedFor is how long a gateway remembers that a secret is contended.
+const contendedFor = time.Second
+
+// contention has the secrets on which an update has just given up comparing. The zero value is ready to use.
+type contention struct {
+	mu    sync.Mutex
+	since map[dsv.Path]time.Time
+}
+
+func (c *contention) add(path dsv.Path) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.since == nil {
+		c.since = map[dsv.Path]time.Time{}
+	}
+	maps.DeleteFunc(c.since, func(_ dsv.Path, since time.Time) bool { return time.Since(since) >= contendedFor })
+	c.since[path] = time.Now()
+}
+
+func (c *contention) has(path dsv.Path) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.since[path]) < contendedFor
+}

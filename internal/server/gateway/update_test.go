@@ -1,0 +1,241 @@
+package gateway_test
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/kit/core"
+)
+
+func limitVersions(c *core.Cluster, versions int64) {
+	n := c.Nodes[0]
+	_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{MaxVersions: &versions}, gateway.Meta{})
+	c.Must(err)
+	time.Sleep(time.Second)
+}
+
+// putAtOnce sends the requests to the nodes in turn, all at one moment.
+func putAtOnce(t *testing.T, c *core.Cluster, requests []request) []dsv.Written {
+	t.Helper()
+	out := make([]dsv.Written, len(requests))
+	var wg sync.WaitGroup
+	for i, q := range requests {
+		n := c.Nodes[i%len(c.Nodes)]
+		wg.Go(func() {
+			var err error
+			if out[i], err = send(n, dsv.OpPut, n.Session(), q); err != nil {
+				t.Errorf("request %d: %v", i, err)
+			}
+		})
+	}
+	wg.Wait()
+	return out
+}
+
+func withKey(q request, key string) request {
+	q.Meta.IdempotencyKey = key
+	return q
+}
+
+func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
+	for _, level := range []uint32{meta.ChecksLevel, meta.Level} {
+		bubble(t, core.Options{Level: level}, func(t *testing.T, c *core.Cluster) {
+			c.Token, _ = c.Grant("writer", auth.Read|auth.Create|auth.Update, "app") // The kit's own token needs a later level.
+			time.Sleep(time.Second)
+			for version := uint64(1); version <= 6; version++ {
+				requests := make([]request, 10)
+				for i := range requests {
+					requests[i] = write("K", fmt.Sprint("value ", version))
+					if i%2 == 0 {
+						requests[i] = withKey(requests[i], fmt.Sprint(version, "-", i))
+					}
+				}
+				changed := 0
+				for _, w := range putAtOnce(t, c, requests) {
+					if w.Version != version {
+						t.Fatalf("level %d: version %d, want %d", level, w.Version, version)
+					}
+					if !w.Unchanged {
+						changed++
+					}
+				}
+				if changed != 1 {
+					t.Errorf("level %d: %d requests have made version %d", level, changed, version)
+				}
+			}
+		})
+	}
+}
+
+// Each request is sent twice at once, and once more after all have ended. Most are overtaken first.
+func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var requests []request
+		for i := range 12 {
+			requests = append(requests, withKey(write("K", fmt.Sprint("value ", i/2)), fmt.Sprint(i/2)))
+		}
+		first := putAtOnce(t, c, requests)
+		if last := put(t, c.Nodes[0], "K", "later"); last.Version != 7 {
+			t.Errorf("six requests have made %d versions", last.Version-1)
+		}
+		for i, again := range putAtOnce(t, c, requests) {
+			if again.Operation != first[i].Operation || again.Operation != first[i^1].Operation {
+				t.Errorf("request %d has the answers %+v, %+v and %+v", i/2, first[i], first[i^1], again)
+			}
+			n := c.Nodes[0]
+			_, err := send(n, dsv.OpPut, n.Session(), withKey(write("OTHER", "v"), requests[i].Meta.IdempotencyKey))
+			kind(t, "its key for another secret", err, dsv.KindUnprocessable)
+		}
+	})
+}
+
+func TestUpdatesUnderMaxVersionsNeverGiveUp(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		limitVersions(c, 100)
+		var requests []request
+		for i := range 36 {
+			requests = append(requests, write("K", fmt.Sprint("value ", i/3)))
+		}
+		values := map[uint64]string{}
+		for i, w := range putAtOnce(t, c, requests) {
+			values[w.Version] = string(requests[i].Value.Reveal())
+		}
+		for version, v := range values {
+			if v == values[version+1] {
+				t.Errorf("versions %d and %d are both %q", version, version+1, v)
+			}
+		}
+	})
+}
+
+func TestAContendedSecretTakesFewRounds(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var requests []request
+		for i := range 40 {
+			requests = append(requests, write("K", fmt.Sprint("value ", i)))
+		}
+		putAtOnce(t, c, requests)
+		if rounds := len(c.Commits(0)); rounds > 5*len(requests) {
+			t.Errorf("%d updates took %d rounds", len(requests), rounds)
+		}
+	})
+}
+
+// The node has not applied the secret's only version, and holders name another write. So its read ends early, with the
+// state from before that version.
+func TestAnIdenticalUpdateAtALaggingNode(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		c.NoPulls.Store(true)
+		c.DelayLog(1, 300*time.Millisecond)
+		put(t, c.Nodes[0], "K", "A")
+		c.Begin("app", update("K", "A")).PrepareAt(0, 2, 3, 4)
+		if w := put(t, c.Nodes[1], "K", "A"); !w.Unchanged || w.Version != 1 {
+			t.Errorf("%+v", w)
+		}
+	})
+}
+
+func TestAnIdenticalUpdateBesideAnUndecidedPut(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "A")
+		c.Begin("app", update("K", "B")).PrepareAt(0, 1, 2, 3, 4)
+		began := time.Now()
+		if w := put(t, n, "K", "A"); !w.Unchanged || w.Version != 1 || time.Since(began) > 100*time.Millisecond {
+			t.Errorf("%+v after %v", w, time.Since(began))
+		}
+	})
+}
+
+// Only a new version outlasts the destroy, and under max_versions there must be none.
+func TestAnIdenticalUpdateBesideAnUndecidedDestroy(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "A")
+		destroy := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true}).PrepareAt(0, 1, 2, 3, 4)
+		limitVersions(c, 2)
+		_, err := n.Put(path("K"), "A")
+		kind(t, "under max_versions", err, dsv.KindUnavailable)
+		limitVersions(c, 0)
+		put(t, n, "K", "A")
+		n.Applied(0, destroy.Commit())
+		f, err := get(n, dsv.ReadOptions{})
+		value(t, "after the destroy", f, err, "A", 2)
+	})
+}
+
+func TestAnIdenticalUpdateWaitsForSlowHolders(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "A")
+		for _, far := range c.Nodes[1:] {
+			c.Net.DelayBoth(far.Host, n.Host, 300*time.Millisecond)
+		}
+		if w := put(t, n, "K", "A"); !w.Unchanged {
+			t.Errorf("%+v", w)
+		}
+	})
+}
+
+func TestALostValueCanBeOverwritten(t *testing.T) {
+	for _, oneHangs := range []bool{false, true} {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			n := c.Nodes[0]
+			limitVersions(c, 2)
+			put(t, n, "K", "A")
+			for _, holder := range c.Nodes[1:4] {
+				holder.AlterResponse.Set(changeAnswers(func(m *wire.FetchResponse) { m.State, m.Shard = uint32(state.ShardMissing), nil }))
+			}
+			if oneHangs {
+				c.Net.DelayBoth(c.Nodes[4].Host, n.Host, time.Minute)
+			}
+			if w := put(t, n, "K", "A"); w.Unchanged || w.Version != 2 {
+				t.Errorf("one holder hangs: %v; %+v", oneHangs, w)
+			}
+		})
+	}
+}
+
+// The log's clock lags, so the version has expired only for the gateway.
+func TestAnUpdateWhereTheClocksDisagreeOnAnExpiry(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		op := dsv.Op{Kind: dsv.OpPut, Key: path("K").Key, Value: dsv.SecretOf([]byte("A")), TTLSeconds: 5}
+		_, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("K").NS, op, gateway.Meta{})
+		c.Must(err)
+		c.Broker.AdvanceClock(-5 * time.Second)
+		time.Sleep(6 * time.Second)
+		began := time.Now()
+		if w := put(t, n, "K", "B"); w.Version != 2 || time.Since(began) > time.Second {
+			t.Errorf("%+v after %v", w, time.Since(began))
+		}
+	})
+}
+
+func TestACallerWhoMayNotReadAlwaysMakesAVersion(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		token, _ := c.Grant("blind", auth.Update, "app")
+		put(t, c.Nodes[0], "K", "A")
+		time.Sleep(time.Second)
+		var wg sync.WaitGroup
+		for _, n := range c.Nodes {
+			wg.Go(func() {
+				if w, err := send(n, dsv.OpUpdate, n.As(token), write("K", "A")); err != nil || w.Unchanged {
+					t.Errorf("%+v, %v", w, err)
+				}
+			})
+		}
+		wg.Wait()
+		f, err := get(c.Nodes[0], dsv.ReadOptions{})
+		value(t, "after five updates", f, err, "A", 6)
+	})
+}
