@@ -215,6 +215,13 @@ func (r *run) play(faults func(*run)) {
 		defer asking.Done()
 		r.bursts(load, &asking)
 	})
+	if r.seed%10 == 3 || r.seed%10 == 4 {
+		asking.Add(1)
+		r.wg.Go(func() {
+			defer asking.Done()
+			r.identicalUpdates(load)
+		})
+	}
 	if r.seed%10 == 0 || r.seed%10 == 3 {
 		asking.Add(1)
 		r.wg.Go(func() {

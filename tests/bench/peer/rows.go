@@ -50,6 +50,7 @@ var allRows = []row{
 	{name: "create256-spread", clients: 256, do: create(manyNamespaces, smallValue)},
 	{name: "update", clients: 64, do: update},
 	{name: "native-update", clients: 64, prepare: (*system).storeUpdated, do: nativeUpdate},
+	{name: "native-update-one", clients: 64, do: nativeUpdateOne},
 	{name: "read", clients: 64, prepare: (*system).storeWorkingSet, do: read},
 	{name: "read-any", clients: 64, prepare: (*system).storeWorkingSet, do: readAny},
 	{name: "lone-read", clients: 1, prepare: (*system).storeWorkingSet, do: read},
@@ -90,6 +91,8 @@ func updatedPath(n int) string { return fmt.Sprintf("app%d/UPDATED%d", n%manyNam
 func nativeUpdate(s *system, c *conn) error {
 	return s.putNatively(c, updatedPath(rand.IntN(updatedKeys)))
 }
+
+func nativeUpdateOne(s *system, c *conn) error { return s.putNatively(c, "app0/NATIVE_HOT") }
 
 // putNatively writes a new value through the system's own API, which for OpenBao is KV v2.
 func (s *system) putNatively(c *conn, path string) error {

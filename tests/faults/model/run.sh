@@ -20,6 +20,7 @@ liar
 outcome
 group
 checks
+update
 forks
 forks -DSPARES=1
 pulls
@@ -45,6 +46,7 @@ liar -DN=5 -DK=3 -DW=4
 outcome -DRECORDS=6
 group -DN=4 -DW=3
 checks -DOTHERS=6
+update -DCOPIES=5
 forks -DN=4 -DK=2 -DW=3
 forks -DN=5 -DK=3 -DW=4 -DSPARES=1 -DDISKS=3
 forks -DN=5 -DK=2 -DW=4

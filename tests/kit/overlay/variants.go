@@ -36,6 +36,9 @@ var Variants = []Variant{
 		{"internal/server/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
 		{"internal/server/txn/attempt.go", "type attempt struct {", "type attempt struct { grouped bool;"},
 		{"internal/server/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
+	// The log does not check that an update replaces the version that it was compared with.
+	{Name: "update-without-check", Seed: 4, Edits: []Edit{
+		{"internal/request/update.go", "; !checksItself {", "; !checksItself && false {"}}},
 
 	// What a record does.
 
