@@ -69,28 +69,53 @@ func AcksOf(storeID, signature []byte, paths [][]byte) []*metapb.Ack {
 // RootOf returns the root that an acknowledgement of a PREPARE leads to, false if it is
 // malformed.
 func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
+	return (&rootFinder{prepare: prepare}).rootOf(a)
+}
+
+// rootFinder finds the roots for the acknowledgements of one PREPARE. The holders of a group usually sign the same tree,
+// so it hashes a path only if it differs from the one before.
+type rootFinder struct {
+	prepare [32]byte
+	last    *metapb.Ack // whose path has led to hash; nil at first
+	hash    [32]byte
+	valid   bool
+}
+
+func (f *rootFinder) rootOf(a *metapb.Ack) (r Root, ok bool) {
 	if len(a.GetStoreId()) != len(r.Store) || len(a.GetSignature()) != len(r.Signature) {
 		return r, false
 	}
 	r.Size, r.Store, r.Signature = a.GetSize(), dsv.StoreID(a.GetStoreId()), [ed25519.SignatureSize]byte(a.GetSignature())
-	r.Hash, ok = proof.RootOf(prepare, a.GetIndex(), a.GetSize(), a.GetPath())
-	return r, ok
+	if f.last == nil || !sameLeaf(a, f.last) {
+		f.last = a
+		f.hash, f.valid = proof.RootOf(f.prepare, a.GetIndex(), a.GetSize(), a.GetPath())
+	}
+	r.Hash = f.hash
+	return r, f.valid
+}
+
+func sameLeaf(a, b *metapb.Ack) bool {
+	return a.GetSize() == b.GetSize() && a.GetIndex() == b.GetIndex() && bytes.Equal(a.GetPath(), b.GetPath())
 }
 
 // DecodeCommit decodes and verifies a COMMIT. signed must be Root.Signed, or a cache of it, which helps because many
 // acknowledgements share one root. It is called at most n times, once for each rank.
-func DecodeCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
-	out := &Commit{Prepare: DecodePrepare(c.GetPrepare()), preimage: c.GetPreimage()}
+// read must be DecodePrepare, or a cache of it.
+func DecodeCommit(c *metapb.Commit, n int, signed func(Root) bool, read func([]byte) *Prepare) *Commit {
+	out := &Commit{Prepare: read(c.GetPrepare()), preimage: c.GetPreimage()}
 	for i, a := range c.GetAcks() {
 		if i > 0 && a.GetHolder() <= c.GetAcks()[i-1].GetHolder() || a.GetHolder() >= maxMembers {
+			out.Prepare = new(*out.Prepare) // The cache shares the original.
 			out.void = cmp.Or(out.void, VoidMalformed)
+			break
 		}
 	}
 	if out.void != "" {
 		return out
 	}
+	roots := rootFinder{prepare: out.Digest}
 	out.acks = lists.FilterMap(c.GetAcks(), func(a *metapb.Ack) (*metapb.Ack, bool) {
-		root, ok := RootOf(a, out.Digest)
+		root, ok := roots.rootOf(a)
 		return a, int(a.GetHolder()) < n && ok && signed(root)
 	})
 	return out

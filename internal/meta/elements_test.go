@@ -40,7 +40,7 @@ func TestFalseAcksCostLittle(t *testing.T) {
 		c.Acks = append(c.Acks, &metapb.Ack{Holder: rank, StoreId: make([]byte, 32), Size: 1, Signature: make([]byte, 64)})
 	}
 	checked := 0
-	if DecodeCommit(c, 5, func(Root) bool { checked++; return false }); checked != 5 {
+	if DecodeCommit(c, 5, func(Root) bool { checked++; return false }, DecodePrepare); checked != 5 {
 		t.Errorf("%d signatures are checked", checked)
 	}
 }

@@ -61,7 +61,7 @@ func FuzzRecord(f *testing.F) {
 		if again, err := Encode(rec); err != nil || !proto.Equal(Decode(again), rec) {
 			t.Fatalf("%v is read as %v the second time: %v", rec, Decode(again), err)
 		}
-		if c := rec.GetCommit(); c != nil && len(DecodeCommit(c, 5, func(Root) bool { return true }).acks) > 5 {
+		if c := rec.GetCommit(); c != nil && len(DecodeCommit(c, 5, func(Root) bool { return true }, DecodePrepare).acks) > 5 {
 			t.Fatal("more acknowledgements count than there are holders")
 		}
 		if c := rec.GetConfig(); c != nil {

@@ -62,9 +62,7 @@ func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
 // sharesTree reports whether all holders of c have signed the same Merkle tree, and other has the same signatures.
 func sharesTree(c, other *metapb.Commit) bool {
 	return slices.EqualFunc(c.Acks, other.Acks, func(a, b *metapb.Ack) bool {
-		leaf := c.Acks[0]
-		sameLeaf := a.Size == leaf.Size && a.Index == leaf.Index && bytes.Equal(a.Path, leaf.Path)
-		return sameLeaf && a.Holder == b.Holder && bytes.Equal(a.Signature, b.Signature)
+		return sameLeaf(a, c.Acks[0]) && a.Holder == b.Holder && bytes.Equal(a.Signature, b.Signature)
 	})
 }
 
@@ -86,7 +84,7 @@ func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 // DecodePrepare, or a cache of it.
 func DecodeCommits(rec *metapb.Record, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if body, ok := rec.GetBody().(*metapb.Record_Commit); ok {
-		return []*Commit{DecodeCommit(body.Commit, n, signed)}
+		return []*Commit{DecodeCommit(body.Commit, n, signed, read)}
 	}
 	return readGroup(rec.GetGroup(), n, signed, read)
 }
@@ -103,7 +101,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]b
 	for i, c := range group.GetCommits() {
 		commit := &Commit{preimage: c.GetPreimage()}
 		if i == 0 {
-			commit = DecodeCommit(expand(group, c), n, signed)
+			commit = DecodeCommit(expand(group, c), n, signed, read)
 		} else {
 			commit.Prepare = read(c.GetPrepare())
 			commit.acks = commits[0].acks

@@ -125,7 +125,7 @@ func (w *world) do(body any) Effects {
 		}
 	}
 	if c := in.Record.GetCommit(); c != nil && w.quick {
-		in.Commits = []*Commit{DecodeCommit(c, maxMembers, func(Root) bool { return true })}
+		in.Commits = []*Commit{DecodeCommit(c, maxMembers, func(Root) bool { return true }, DecodePrepare)}
 	}
 	w.log = append(w.log, in)
 	var eff Effects
