@@ -1,7 +1,9 @@
 package e2e_test
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -9,11 +11,23 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/direct"
 )
 
 func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
-	c, p := endToEnd(t), in(fresh("safe"), "K")
+	identicalUpdates(t, endToEnd(t))
+}
+
+// A holder of release 0.5 names no live version in its response to Begin.
+func TestIdenticalUpdatesAtHoldersOfAnEarlierRelease(t *testing.T) {
+	identicalUpdates(t, pinned(t, client.Config{}, altering(direct.PathBegin, func(parts [][]byte) {
+		parts[0] = bytes.Replace(parts[0], []byte(`"live"`), []byte(`"unknown"`), 1)
+	})))
+}
+
+func identicalUpdates(t *testing.T, c *client.Client) {
+	p := in(fresh("safe"), "K")
 	for i, value := range []string{"first", "other", strings.Repeat("long", 100)} {
 		var wg sync.WaitGroup
 		for j := range 6 {
@@ -48,4 +62,31 @@ func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
 			t.Errorf("after %q: %+v, and then %+v", between, first, again)
 		}
 	}
+}
+
+func TestALostValueCanBeOverwritten(t *testing.T) {
+	c := pinned(t, client.Config{}, altering(direct.PathRead, func(parts [][]byte) { clear(parts[2:]) }))
+	p := in(fresh("safe"), "K")
+	limit := dsv.MetadataChange{LimitsChange: dsv.LimitsChange{MaxVersions: new(int64(2))}}
+	must(c.Put(t.Context(), p, text("value"), nil))
+	must(c.SetMetadata(t.Context(), p, limit, nil))
+	if w, err := c.Put(t.Context(), p, text("value"), nil); err != nil || w.Version != 2 {
+		t.Errorf("%+v, %v", w, err)
+	}
+}
+
+// altering returns a transport that lets change alter the parts of each successful response from a path.
+func altering(path string, change func(parts [][]byte)) e2e.Transport {
+	return e2e.Transport{Wrap: func(_ dsv.NodeID, next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			resp, err := next.RoundTrip(r)
+			if err != nil || r.URL.Path != path || resp.StatusCode != http.StatusOK {
+				return resp, err
+			}
+			parts := must(direct.Split(must(io.ReadAll(resp.Body))))
+			change(parts)
+			resp.Body = io.NopCloser(bytes.NewReader(direct.Join(parts...)))
+			return resp, nil
+		})
+	}}
 }
