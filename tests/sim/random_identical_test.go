@@ -13,7 +13,7 @@ import (
 )
 
 // identicalPath is the secret of identicalUpdates. No other client uses it, so it is not in the history.
-var identicalPath = pathOf("identical", "K")
+var identicalPath = pathOf("life/identical", "K")
 
 // identicalUpdates sends each of its values to three nodes at once, as separate requests of which some leave early. The
 // secret has max_versions, so each value may make only one version.
