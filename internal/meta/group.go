@@ -21,8 +21,12 @@ const (
 func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
 
 // Groupable reports whether a GROUP may have this transaction: each of its operations changes only a few rows.
-func (p *Prepare) Groupable() bool {
-	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) == 0
+func (p *Prepare) Groupable() bool { return p.Batchable() && len(p.Checks) == 0 }
+
+// Batchable reports whether this transaction may be prepared together with others, under one signature of each holder.
+// If it has a check, it still needs a COMMIT of its own.
+func (p *Prepare) Batchable() bool {
+	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= 1
 	return p.void == "" && small && !slices.ContainsFunc(p.Msg.GetOps(), needsOwnRecord)
 }
 
@@ -58,9 +62,7 @@ func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
 // sharesTree reports whether all holders of c have signed the same Merkle tree, and other has the same signatures.
 func sharesTree(c, other *metapb.Commit) bool {
 	return slices.EqualFunc(c.Acks, other.Acks, func(a, b *metapb.Ack) bool {
-		leaf := c.Acks[0]
-		sameLeaf := a.Size == leaf.Size && a.Index == leaf.Index && bytes.Equal(a.Path, leaf.Path)
-		return sameLeaf && a.Holder == b.Holder && bytes.Equal(a.Signature, b.Signature)
+		return sameLeaf(a, c.Acks[0]) && a.Holder == b.Holder && bytes.Equal(a.Signature, b.Signature)
 	})
 }
 
@@ -82,7 +84,7 @@ func expand(group *metapb.Group, c *metapb.GroupCommit) *metapb.Commit {
 // DecodePrepare, or a cache of it.
 func DecodeCommits(rec *metapb.Record, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if body, ok := rec.GetBody().(*metapb.Record_Commit); ok {
-		return []*Commit{DecodeCommit(body.Commit, n, signed)}
+		return []*Commit{DecodeCommit(body.Commit, n, signed, read)}
 	}
 	return readGroup(rec.GetGroup(), n, signed, read)
 }
@@ -99,7 +101,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]b
 	for i, c := range group.GetCommits() {
 		commit := &Commit{preimage: c.GetPreimage()}
 		if i == 0 {
-			commit = DecodeCommit(expand(group, c), n, signed)
+			commit = DecodeCommit(expand(group, c), n, signed, read)
 		} else {
 			commit.Prepare = read(c.GetPrepare())
 			commit.acks = commits[0].acks
