@@ -53,9 +53,12 @@ func (r *Repairer) loop() {
 	}
 }
 
-// shouldScan reports whether there may be work, and the node has started and can store shards.
+// shouldScan reports whether there may be work, and the node knows the present versions and can store shards.
 func (r *Repairer) shouldScan() bool {
-	if r.health.Has(health.DelaysStart, health.StopsApplying, health.DiskLow) {
+	if r.health.Has(health.StopsApplying, health.DiskLow) {
+		return false
+	}
+	if r.health.Has(health.DelaysStart) && !r.inspector.CurrentWithoutKafka() {
 		return false
 	}
 	return r.inspector.Stats().Missing > 0 || r.shards.Filling() || r.Unreadable() > 0
@@ -63,6 +66,9 @@ func (r *Repairer) shouldScan() bool {
 
 func (r *Repairer) endFilling() {
 	if r.tasks.Ctx.Err() != nil { // The scan was cut short.
+		return
+	}
+	if r.health.Has(health.DelaysStart) { // Only Kafka can show that the store has heard of all versions.
 		return
 	}
 	if err := r.shards.EndFilling(r.tasks.Ctx); err != nil {

@@ -283,6 +283,27 @@ func TestANodeRestartsAndPulls(t *testing.T) {
 	})
 }
 
+func TestANodeThatStartsWithoutKafkaRepairs(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.cutAndPull(4)
+		w.stopNode(4)
+		w.put(0, simPath("K1"), "missed")
+		w.start(4)
+		w.ready(4)
+		w.awaitSameState(4, 3*time.Second)
+		rep := w.nodes[4].replica()
+		w.eventually(15*time.Second, func() error {
+			if got, want := rep.Inspector.Stats(), w.nodes[0].replica().Inspector.Stats(); got.Missing > 0 || got.Shards != want.Shards {
+				return fmt.Errorf("n5 has %d of %d shards, and misses %d", got.Shards, want.Shards, got.Missing)
+			}
+			return nil
+		})
+		if !rep.Health.Has(health.CatchingUp) {
+			w.t.Error("this shows nothing: n5 has reached Kafka")
+		}
+	})
+}
+
 func TestPullsOutlastChangesOfTheVoters(t *testing.T) {
 	long.Only(t)
 	withPartitions(t, 3, func(w *world) {

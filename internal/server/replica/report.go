@@ -69,6 +69,13 @@ func (in *Inspector) Stats() Stats {
 	return s
 }
 
+// CurrentWithoutKafka reports whether only Kafka keeps this node from finishing its start, while its peers show that
+// it has the cluster's present state.
+func (in *Inspector) CurrentWithoutKafka() bool {
+	lacksKafka := in.health.Has(health.LogThroughPeers, health.LogDown)
+	return lacksKafka && !in.health.Has(health.PreventsServing, health.NotMember) && in.freshness.Current()
+}
+
 // Info returns what this replica reports to other nodes about its copy.
 func (in *Inspector) Info() *wire.Info {
 	stats := in.Stats()
@@ -101,3 +108,7 @@ func (in *Inspector) Info() *wire.Info {
 	}
 	return info
 }
+
+// TooFullToApply reports whether a member's free space is below half its floor, where it applies no more log records.
+// That holds before the member notices it, which it does only at the next record.
+func TooFullToApply(free, floor int64) bool { return 0 <= free && free < floor/2 }
