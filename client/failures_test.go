@@ -15,3 +15,14 @@ func TestNoOperationIDAfterAnUnknownTry(t *testing.T) {
 		t.Errorf("%v, operation %q", e, e.Operation)
 	}
 }
+
+// Only the first try's error says that the write blocks reads. Later tries are refused before they are staged.
+func TestTheFirstErrorOfALogOutageIsReturned(t *testing.T) {
+	var f failures
+	first := dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "reads wait")
+	f.add(first, true)
+	f.add(dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "nothing took effect"), true)
+	if err := f.err(); err != first {
+		t.Error(err)
+	}
+}

@@ -191,12 +191,19 @@ func (f *failures) add(err *dsv.Error, retryable bool) {
 		f.certificate = err
 	}
 	f.last = err
-	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // "Sealed" is about one node alone, so it hides no other error.
+	if err.Code != CodeUnreachable && (f.answered == nil || saysMore(err, f.answered)) {
 		f.answered = err
 	}
 	if err.Kind == dsv.KindUnknownOutcome {
 		f.unknown = err
 	}
+}
+
+// saysMore reports whether the response to a later try should replace an earlier one. "Sealed" is about one node alone.
+// While the log is unavailable, the first try has got furthest, and only its error says whether it blocks reads.
+func saysMore(later, earlier *dsv.Error) bool {
+	sameOutage := later.Code == dsv.CodeLogUnavailable && earlier.Code == dsv.CodeLogUnavailable
+	return later.Code != dsv.CodeSealed && !sameOutage
 }
 
 // err picks the error for the caller. An unknown outcome of a write comes first. Next comes an error that was sent in a

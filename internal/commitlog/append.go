@@ -22,7 +22,8 @@ const (
 	healthyWait     = 100 * time.Millisecond // and no record has been waiting for longer than this
 	lingerThreshold = 2                      // while fewer flushed records than this are in flight, a new one does not linger
 
-	blockedAfter = 5 * time.Second // the log is blocked if a record waits for longer than a request can last
+	doubtAfter   = 500 * time.Millisecond // the log is in doubt if a record or a leader's response takes this long
+	blockedAfter = 5 * time.Second        // the log is blocked if a record waits for longer than a request can last
 )
 
 // producer tracks the records in flight to the brokers, and decides how long they linger.
@@ -190,12 +191,21 @@ func (l *Log) Down() bool {
 // Blocked reports whether the leader of p accepts no records, though it may respond: too few brokers are in sync, or
 // their disks are full. It becomes true once a record has waited for blockedAfter, and false when that record is
 // acknowledged.
-func (l *Log) Blocked(p dsv.Partition) bool {
+func (l *Log) Blocked(p dsv.Partition) bool { return l.hasWaited(p, blockedAfter) }
+
+// InDoubt reports whether the leader of p shows the first signs of a failure, before it counts as Unresponsive or
+// Blocked. A log that is merely idle is not in doubt.
+func (l *Log) InDoubt(p dsv.Partition) bool {
+	return l.hasWaited(p, doubtAfter) || l.health.silentFor(p, doubtAfter)
+}
+
+// hasWaited reports whether a record for p has been waiting for at least the given time.
+func (l *Log) hasWaited(p dsv.Partition, limit time.Duration) bool {
 	l.producer.mu.Lock()
 	defer l.producer.mu.Unlock()
 	for at := l.producer.pending.Front(); at != nil; at = at.Next() {
 		switch w := at.Value.(*pendingRecord); {
-		case time.Since(w.since) < blockedAfter:
+		case time.Since(w.since) < limit:
 			return false // all later records are younger still
 		case w.to == p:
 			return true

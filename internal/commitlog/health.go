@@ -307,7 +307,12 @@ func (l *Log) GoneTopics() string {
 func (l *Log) Unresponsive(p dsv.Partition) bool { return l.health.unresponsive(p) || l.Suspended(p) }
 
 func (h *health) unresponsive(p dsv.Partition) bool {
+	return h.refused.Load() || h.gone.Load() != nil || h.silentFor(p, unresponsiveAfter)
+}
+
+// silentFor reports whether the leader of p has not responded for at least the given time.
+func (h *health) silentFor(p dsv.Partition, limit time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.refused.Load() || h.gone.Load() != nil || h.sinceResponse(p) >= unresponsiveAfter
+	return h.sinceResponse(p) >= limit
 }

@@ -51,10 +51,22 @@ func (a *attempt) fail(cause error) (Result, error) {
 		return Result{Tx: a.txid}, request.UnknownOutcome(a.txid)
 	}
 	a.abort()
+	if dsv.CodeOf(cause) == dsv.CodeLogUnavailable {
+		cause = withBlockedReads(cause)
+	}
 	if hook.FailPoint(hook.AfterAbort) {
 		cause = hook.ErrDropped
 	}
 	return Result{Tx: a.txid}, cause
+}
+
+// withBlockedReads completes the error of a write that the log has failed after it was staged. Holders go on reporting
+// such a write to readers, because they cannot trust an abort.
+func withBlockedReads(logError error) error {
+	e := *dsv.AsError(logError)
+	e.Detail = "the log does not answer; nothing took effect, but reads of what was to be written wait until the log is back: " +
+		"see docs/runbooks/kafka-down.md"
+	return &e
 }
 
 // onContextDone ends an attempt whose context has ended. If the decision has arrived by now, it returns that.
