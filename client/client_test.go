@@ -389,24 +389,3 @@ func TestAKeyIsNoToken(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
-
-func TestABatchDropsNoCondition(t *testing.T) {
-	c, err := client.New(client.Config{Endpoints: []string{"127.0.0.1:1"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	for _, o := range []client.WriteOptions{{IfVersion: new(uint64)}, {IfLastVersion: new(uint64)}, {IfUnchangedSince: &dsv.Position{}}} {
-		_, err := c.Batch(ended, dsv.Namespace{}, []dsv.Op{{Kind: dsv.OpDelete}}, &o)
-		if e := dsv.AsError(err); e == nil || e.Field != "options" {
-			t.Errorf("%+v: %v", o, err)
-		}
-		for _, op := range []dsv.Op{{Kind: dsv.OpGet}, {Kind: dsv.OpDelete, IfVersion: new(uint64)}} {
-			if _, err := c.Batch(ended, dsv.Namespace{}, []dsv.Op{op}, &o); dsv.AsError(err).Field == "options" {
-				t.Errorf("%+v is refused for options that it does not depend on: %v", op, err)
-			}
-		}
-	}
-}

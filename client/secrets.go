@@ -20,14 +20,14 @@ import (
 
 // WriteOptions are the options of a write. A nil pointer stands for the zero value.
 type WriteOptions struct {
-	IfVersion   *uint64   // the live version must be this; 0 = none may be live. For a batch, see dsv.Op
+	IfVersion   *uint64   // the live version must be this; 0 = none may be live. See also Client.Batch
 	RequestedAt time.Time // is stored for information only; zero = the node's clock
 	// IdempotencyKey makes a request safe to repeat for at least 24 hours: the repetition gets the same result, even a
 	// refusal. Never reuse a key for another request, which may then get the first one's result and take no effect. If
 	// it is empty, the client generates one, unless Config.Once is set.
 	IdempotencyKey string
 
-	// These are as in dsv.Op. For a batch, set them there.
+	// These are as in dsv.Op. A batch uses only the conditions, so set the others in its operations.
 	IfLastVersion *uint64
 	JSON          bool
 	Force         bool
@@ -45,14 +45,17 @@ func (o *WriteOptions) needsJSONBody() bool {
 	return o != nil && *o != WriteOptions{IfVersion: o.IfVersion, RequestedAt: o.RequestedAt, IdempotencyKey: o.IdempotencyKey}
 }
 
-// losesCondition reports whether o has a condition, and a batch of ops would write without any.
-func (o *WriteOptions) losesCondition(ops []dsv.Op) bool {
-	if o == nil || o.IfVersion == nil && o.IfLastVersion == nil && o.IfUnchangedSince == nil {
-		return false
+// addConditionsTo returns a write of a batch with those conditions of o that it does not set itself.
+func (o *WriteOptions) addConditionsTo(op dsv.Op) dsv.Op {
+	if o == nil || op.Kind == dsv.OpGet {
+		return op
 	}
-	return !slices.ContainsFunc(ops, func(op dsv.Op) bool {
-		return op.Kind == dsv.OpGet || op.IfVersion != nil || op.IfLastVersion != nil || op.IfUnchangedSince != ""
-	})
+	op.IfVersion = cmp.Or(op.IfVersion, o.IfVersion)
+	op.IfLastVersion = cmp.Or(op.IfLastVersion, o.IfLastVersion)
+	if op.IfUnchangedSince == "" && o.IfUnchangedSince != nil {
+		op.IfUnchangedSince = o.IfUnchangedSince.String()
+	}
+	return op
 }
 
 // addTo returns op with those fields of o that only a JSON body can carry.
@@ -212,11 +215,8 @@ func (c *Client) doWrite(ctx context.Context, q *call) (w dsv.Written, err error
 }
 
 // Batch applies all operations atomically, or none. They must be all gets or all writes. If one fails, the error has
-// its 1-based Index. Conditions belong in the operations, so a batch of writes that has one only in o is refused.
+// its 1-based Index. A condition in o applies to each write that does not set the same field itself.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
-	if o.losesCondition(ops) {
-		return dsv.BatchResult{}, dsv.Invalid("options", "has a condition, which a batch would not check: give it to each operation")
-	}
 	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}
 	q.mayOverlap = true
 	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
@@ -225,6 +225,7 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	}
 	ops = slices.Clone(ops)
 	for i := range ops {
+		ops[i] = o.addConditionsTo(ops[i])
 		ops[i].Versions = ascending(ops[i].Versions)
 		ops[i].Value = valueOf(ops[i])
 		if ops[i].HasValue() {
