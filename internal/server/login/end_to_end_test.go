@@ -1,6 +1,7 @@
 package login_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +45,42 @@ func TestMembersEndorseNoEndToEndPassForANode(t *testing.T) {
 			t.Errorf("got the findings %v, want one", found)
 		}
 	})
+}
+
+// The finding lasts for as long as the JWT could log in, now or later.
+func TestAnExposedJWTIsAFindingUntilALogoutEndsIt(t *testing.T) {
+	for name, tt := range map[string]struct {
+		claims func(now time.Time) issuer.Claims
+		wait   time.Duration // until a logout ends it for good
+	}{
+		"the issuer is ahead": {func(now time.Time) issuer.Claims { return issuer.Claims{"iat": now.Unix() + 50} }, time.Minute},
+		"it has no date":      {func(now time.Time) issuer.Claims { return issuer.Claims{"iat": nil, "exp": now.Unix() + 24*3600} }, 2 * time.Minute},
+	} {
+		withWorld(t, func(t *testing.T, w *world) {
+			w.set(auth.IssuerSetting(dsv.Issuer{
+				PolicyItem: named("ci-e2e"), Kind: dsv.IssuerJWT, Issuer: w.issuer.URL, Keys: w.issuer.JWKS(), EndToEnd: true,
+			}))
+			w.set(auth.BindingSetting(dsv.Binding{
+				PolicyItem: named("shop"), Issuer: "ci-e2e", Role: "deploy",
+				Audiences: []string{dsv.EndToEndAudience}, Claims: map[string][]string{"sub": {subject}},
+			}))
+			n := w.Nodes[0]
+			ordinary := job.With(issuer.Claims{"aud": dsv.EndToEndAudience})
+			longer := ordinary.With(issuer.Claims{"exp": time.Now().Unix() + 48*3600}) // It must not hide the other's date.
+			for _, claims := range []issuer.Claims{ordinary.With(tt.claims(time.Now())), longer} {
+				w.wantReason(name, w.read(n, dsv.SecretOf([]byte(w.issuer.Sign(claims)))), dsv.ReasonAudience)
+			}
+			caller := auth.LogoutTarget{Issuer: "ci-e2e", Name: subject}
+			time.Sleep(time.Second)
+			w.Must(w.put(w.Admin, crypt.Must(auth.LogoutSetting(caller, 0))))
+			if found := n.Logins.Exposed(); len(found) != 1 || !strings.Contains(found[0].Error(), "only a logout after") {
+				t.Errorf("%s: after an early logout, the findings are %v", name, found)
+			}
+			time.Sleep(tt.wait)
+			w.Must(w.put(w.Admin, crypt.Must(auth.LogoutSetting(caller, 1))))
+			if found := n.Logins.Exposed(); len(found) != 0 {
+				t.Errorf("%s: after a later logout, the findings are %v", name, found)
+			}
+		})
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/jwt"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -41,6 +42,8 @@ type exposure struct {
 	Copied        bool       `json:"copied,omitempty"` // from another member
 	SeenMicros    int64      `json:"seen_us"`
 	ExpiresMicros int64      `json:"end_us,omitempty"` // 0 = never
+	// LogoutFromMicros is the earliest time of a logout that refuses a JWT for good. It can be later than SeenMicros.
+	LogoutFromMicros int64 `json:"logout_from_us,omitempty"`
 
 	chain *auth.Chain
 }
@@ -65,8 +68,28 @@ func (e exposure) row() store.Row {
 	return store.Row{Key: e.key(), Value: value}
 }
 
+// outlasts reports whether e may still be valid when other has expired, or when a logout has ended other.
 func (e exposure) outlasts(other exposure) bool {
-	return other.ExpiresMicros != 0 && (e.ExpiresMicros == 0 || e.ExpiresMicros > other.ExpiresMicros)
+	expiresLater := other.ExpiresMicros != 0 && (e.ExpiresMicros == 0 || e.ExpiresMicros > other.ExpiresMicros)
+	return expiresLater || e.LogoutFromMicros > other.LogoutFromMicros
+}
+
+// covering returns e, extended so that it lasts as long as other too. All JWTs of one name share a row.
+func (e exposure) covering(other exposure) exposure {
+	if e.ExpiresMicros != 0 {
+		e.ExpiresMicros = max(e.ExpiresMicros, other.ExpiresMicros)
+	}
+	e.LogoutFromMicros = max(e.LogoutFromMicros, other.LogoutFromMicros)
+	return e
+}
+
+// advice says how to end the credential.
+func (e exposure) advice() string {
+	if e.LogoutFromMicros <= e.SeenMicros {
+		return "End it: " + e.remedy()
+	}
+	from := time.UnixMicro(e.LogoutFromMicros).UTC().Format(time.RFC3339)
+	return fmt.Sprintf("Its claim iat is ahead or missing, so only a logout after %s ends it for good: %s", from, e.remedy())
 }
 
 // isWellFormed reports whether an exposure names one credential, in words that a status can show.
@@ -125,9 +148,9 @@ func (s *Service) ReportExposedToken(ctx context.Context, caller *auth.Caller, s
 }
 
 // ReportExposedJWT raises a finding for a genuine JWT of an end-to-end issuer that was sent to this node. The finding
-// lasts until the given time, or until a later logout of the name.
-func (s *Service) ReportExposedJWT(ctx context.Context, issuer, name string, until time.Time) {
-	s.addExposure(ctx, exposure{Name: name, Issuer: issuer, ExpiresMicros: until.UnixMicro()})
+// lasts until the given time, or until the name is logged out after now and not before logoutFrom.
+func (s *Service) ReportExposedJWT(ctx context.Context, issuer, name string, until, logoutFrom time.Time) {
+	s.addExposure(ctx, exposure{Name: name, Issuer: issuer, ExpiresMicros: until.UnixMicro(), LogoutFromMicros: logoutFrom.UnixMicro()})
 }
 
 func (s *Service) addExposure(ctx context.Context, e exposure) {
@@ -135,7 +158,8 @@ func (s *Service) addExposure(ctx context.Context, e exposure) {
 	defer s.exposed.writing.Unlock()
 	e.Node = s.member.Node
 	e.SeenMicros = time.Now().UnixMicro()
-	if !s.shouldStoreExposure(e) {
+	e, isNew := s.mergeExposure(e)
+	if !isNew {
 		return
 	}
 	s.indexExposure(e)
@@ -163,7 +187,12 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 		}
 		e.Copied = true
 		e.SeenMicros = min(e.SeenMicros, time.Now().UnixMicro()) // Otherwise the next logout would not clear it.
-		if s.isExpiredOrRevoked(e) || !s.shouldStoreExposure(e) {
+		e.LogoutFromMicros = min(e.LogoutFromMicros, time.Now().Add(jwt.Leeway).UnixMicro())
+		if s.isExpiredOrRevoked(e) {
+			continue
+		}
+		e, isNew := s.mergeExposure(e)
+		if !isNew {
 			continue
 		}
 		if err := s.db.PutLocal(ctx, e.row()); err != nil {
@@ -174,14 +203,18 @@ func (s *Service) copyExposures(ctx context.Context, page *wire.NoteList) error 
 	return nil
 }
 
-// shouldStoreExposure reports whether an exposure adds to what this node knows, and fits within maxExposures.
-func (s *Service) shouldStoreExposure(e exposure) bool {
+// mergeExposure returns the row to store for an exposure. It returns false if the exposure adds nothing to what this
+// node knows, or does not fit within maxExposures.
+func (s *Service) mergeExposure(e exposure) (exposure, bool) {
 	all := s.exposed.all()
 	if earlier, known := all[string(e.key())]; known {
-		return e.outlasts(earlier) || s.isExpiredOrRevoked(earlier)
+		if s.isExpiredOrRevoked(earlier) {
+			return e, true
+		}
+		return e.covering(earlier), e.outlasts(earlier)
 	}
 	maps.DeleteFunc(all, func(_ string, other exposure) bool { return other.Copied != e.Copied })
-	return e.Token != "" || len(all) < maxExposures
+	return e, e.Token != "" || len(all) < maxExposures
 }
 
 // isExpiredOrRevoked reports whether an exposed credential has expired or was revoked. While this node cannot rely on
@@ -198,7 +231,7 @@ func (s *Service) isExpiredOrRevoked(e exposure) bool {
 	case e.Issuer != "":
 		policy := s.partitions.Tokens().Policy()
 		logout := policy.LogoutOf(e.Issuer, e.Name)
-		return policy.IssuerNamed(e.Issuer) == nil || logout != nil && logout.AtMicros >= e.SeenMicros
+		return policy.IssuerNamed(e.Issuer) == nil || logout != nil && logout.AtMicros >= max(e.SeenMicros, e.LogoutFromMicros)
 	}
 	return !s.partitions.Tokens().Has(e.Token)
 }
@@ -210,7 +243,7 @@ func (s *Service) Exposed() (found []*health.Finding) {
 		if e := all[key]; !s.isExpiredOrRevoked(e) {
 			seen := time.UnixMicro(e.SeenMicros).UTC().Format(time.RFC3339)
 			found = append(found, health.CredentialExposed.Newf(
-				"%s has seen an end-to-end credential of %q at %s. End it: %s", e.Node, e.Name, seen, e.remedy()))
+				"%s has seen an end-to-end credential of %q at %s. %s", e.Node, e.Name, seen, e.advice()))
 		}
 	}
 	return found

@@ -30,3 +30,11 @@ func checkLogout(policy *auth.Policy, issuer *auth.Issuer, name string, t *jwt.T
 	}
 	return nil
 }
+
+// firstFinalLogout returns the earliest time of a logout after which checkLogout refuses a JWT until its last use.
+func firstFinalLogout(t *jwt.Token, lastUse time.Time) time.Time {
+	if issued, dated := t.IssuedAt(); dated {
+		return issued
+	}
+	return lastUse.Add(-undatedRefusalPeriod)
+}

@@ -67,9 +67,10 @@ func (s *Service) reportExposedCallers(ctx context.Context, issuer *auth.Issuer,
 			longest[name] = max(longest[name], binding.TTL)
 		}
 	}
+	lastUse := expires.Add(jwt.Leeway)
 	for name, ttl := range longest {
-		if checkLogout(policy, issuer, name, t, time.Now()) == nil {
-			s.ReportExposedJWT(ctx, issuer.Name, name, expires.Add(ttl+2*jwt.Leeway)) // JWT and pass each have the leeway.
+		if checkLogout(policy, issuer, name, t, lastUse) == nil {
+			s.ReportExposedJWT(ctx, issuer.Name, name, lastUse.Add(ttl+jwt.Leeway), firstFinalLogout(t, lastUse)) // A pass has the leeway too.
 		}
 	}
 }

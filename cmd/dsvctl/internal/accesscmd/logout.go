@@ -66,7 +66,8 @@ If --addr names several nodes, two must confirm it, as for token revoke.`,
 		}
 		if target.Accessor == "" {
 			checkLoginName(cmd.Context(), a, target.Name)
-			a.Note("a new JWT from the issuer logs in again: to stop that, remove the caller there")
+			a.Note("a new JWT from the issuer logs in again: to stop that, remove the caller there. " +
+				"If the issuer's clock may be ahead, its latest JWTs count as new, so run this again in a minute")
 		} else if !checked {
 			a.Note("warning: this accessor has no check digits, like those from before level 7 and of end-to-end tokens. " +
 				"Compare it again: a mistyped one ends nothing")
