@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/attachment"
@@ -63,6 +64,17 @@ func TestSteps(t *testing.T) {
 		s.Versions[1].Intervals = []dsv.Interval{{From: at(20), To: at(30)}, {From: at(40)}}
 		s.Versions[1].Expires = at(200)
 	}
+	// Version i ends early, and an undelete gives it a time to live.
+	undeleteWithTTL := func(i int, deletedBy string, ttl int64) func(*Secret) {
+		return func(s *Secret) {
+			v := &s.Versions[i]
+			from := v.Intervals[0].From.Unix()
+			undeleted := dsv.Time{Time: at(from + 8).Add(time.Millisecond)}
+			v.Intervals = []dsv.Interval{{From: at(from), To: at(from + 7), DeletedBy: deletedBy}, {From: undeleted, To: at(from + 10)}}
+			v.Expires = dsv.Time{Time: undeleted.Add(time.Duration(ttl) * time.Second)}
+			v.State = dsv.VersionPast
+		}
+	}
 	for name, tt := range map[string]struct {
 		at     int64
 		change func(*Secret)
@@ -82,6 +94,11 @@ func TestSteps(t *testing.T) {
 		"got an expiry":        {25, withExpiry(30), "skip expiry"},
 		"had that expiry":      {35, withExpiry(30), ""},
 		"undeleted to expire":  {25, undeleteToExpire, "skip expiry"},
+		"expires since":        {15, undeleteWithTTL(0, "ann", 500), "restore update compare"},
+		"expired by it":        {15, undeleteWithTTL(0, "ann", 50), "restore update compare"},
+		"deleted with it":      {25, undeleteWithTTL(1, "ann", 500), "restore create"},
+		"expired before":       {15, undeleteWithTTL(0, "", 500), "restore update expires"},
+		"expired so then":      {19, undeleteWithTTL(0, "ann", 500), "restore update expires"},
 		"lost its fields":      {15, func(s *Secret) { s.Versions[0].JSON = true }, "restore update"},
 		"stolen":               {15, func(s *Secret) { s.Versions[0].Stolen = true }, "blocked stolen"},
 		"hidden":               {15, func(s *Secret) { s.Versions[0].DeletedAt = at(50) }, "blocked hidden"},
@@ -110,6 +127,18 @@ func TestSteps(t *testing.T) {
 		}
 		if strings.TrimSpace(got) != tt.want || differs != (tt.want != "") {
 			t.Errorf("%s: %q, want %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestAnExpiryThatMayBeNewIsNamed(t *testing.T) {
+	s := twoVersions()
+	s.Versions[0].Expires = at(200)
+	for amended, warns := range map[int64]bool{12: false, 18: true} {
+		s.Amended = at(amended).Time
+		step, _ := Rollback{At: at(15).Time, Now: at(100).Time}.Step(s)
+		if step.Op.Expires != at(200) || strings.Contains(step.Detail, "may have been set since") != warns {
+			t.Errorf("amended at %d: %+v", amended, step)
 		}
 	}
 }

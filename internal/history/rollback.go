@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -63,8 +64,12 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		}
 		return step, true
 	}
+	expiry := ExpiryAt(old, r.At, s.Amended)
+	if expiry == ExpirySetLater {
+		old.Expires = dsv.Time{}
+	}
 	planned := s.plan(step, old, last)
-	planned.Detail = s.limitWarning(*planned.Op, r.Now)
+	planned.Detail = cmp.Or(s.limitWarning(*planned.Op, r.Now), expiry.Warning(planned.Op.Expires))
 	for _, o := range []obstacle{r.identityObstacle(s), s.trimObstacle(old), valueObstacle(old, last, r.Now), s.writeObstacle(*planned.Op, last)} {
 		if o.reason != "" {
 			return blocked(step, o), true
@@ -76,8 +81,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 // keptExpiry returns a skipped step for a secret that has its old value, if an undelete may have set its expiry since.
 // The history does not keep the earlier expiry, so no step can restore it.
 func (r Rollback) keptExpiry(step dsv.RollbackStep, s Secret, last dsv.Version) (dsv.RollbackStep, bool) {
-	mayBeSet := s.Amended.After(r.At) || lastInterval(last).From.After(r.At)
-	if step.Current == 0 || last.Expires.IsZero() || !mayBeSet {
+	if step.Current == 0 || ExpiryAt(last, r.At, s.Amended) == ExpiryAsItWas {
 		return step, false
 	}
 	step.Action = dsv.StepSkip
@@ -117,7 +121,8 @@ func (s Secret) rotationConflict() string {
 	return ""
 }
 
-// plan gives a step its action and operation. old is zero if no version was live.
+// plan gives a step its action and operation. old is zero if no version was live. An undelete cannot remove an expiry,
+// so a last version that has got one since is restored.
 func (s Secret) plan(step dsv.RollbackStep, old, last dsv.Version) dsv.RollbackStep {
 	op := dsv.Op{Kind: dsv.OpCreate, Key: s.Path.Key, IfLastVersion: &last.Version}
 	if step.Current != 0 {
@@ -127,7 +132,7 @@ func (s Secret) plan(step dsv.RollbackStep, old, last dsv.Version) dsv.RollbackS
 	case old.Version == 0:
 		step.Action = dsv.StepDelete
 		op.Kind = dsv.OpDelete
-	case old.Version == last.Version && len(old.Intervals) < meta.MaxIntervals:
+	case old.Version == last.Version && old.Expires == last.Expires && len(old.Intervals) < meta.MaxIntervals:
 		step.Action = dsv.StepUndelete
 		op = undeleteOp(s.Path.Key, old)
 	default:

@@ -1,6 +1,8 @@
 package secretcmd
 
 import (
+	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/rotate"
+	"github.com/dsvault/dsv/internal/history"
 )
 
 type rollbackOptions struct {
@@ -58,9 +61,14 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 		warnIfCompromised(cmd.Context(), a, c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
-		switch {
+		switch then := expiryAt(cmd.Context(), c, p, old, flags.At.Time); {
 		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
 			o.Expires = time.Time{}
+		case then == history.ExpirySetLater:
+			o.Expires = time.Time{}
+			a.Note("WARNING: %s", then.Warning(dsv.Time{}))
+		case then == history.ExpiryMaybeChanged && old.Expires.After(time.Now()):
+			a.Note("WARNING: %s", then.Warning(old.Expires))
 		case old.Expires.After(time.Now()):
 			a.Note("note: the new version keeps the expiry of that value, at %s", output.FormatTime(old.Expires))
 		case !old.Expires.IsZero():
@@ -83,6 +91,19 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
+}
+
+// expiryAt judges the expiry of the version that a read has found for a time, as far as its history shows.
+func expiryAt(ctx context.Context, c *client.Client, p dsv.Path, old dsv.Found, at time.Time) history.Expiry {
+	if at.IsZero() || old.Expires.IsZero() {
+		return history.ExpiryAsItWas
+	}
+	all, err := c.History(ctx, p, nil)
+	i := slices.IndexFunc(all.Versions, func(v dsv.Version) bool { return v.Version == old.Version })
+	if err != nil || i < 0 {
+		return history.ExpiryMaybeChanged
+	}
+	return history.ExpiryAt(all.Versions[i], at, time.Time{})
 }
 
 // writeOptionsOf converts properties to the options of a write. It cannot be in package carried, which the client
