@@ -63,6 +63,9 @@ func (c *Client) flagVersions(ctx context.Context, op string, p dsv.Path, versio
 }
 
 // Purge destroys all versions of a secret, and removes its history, labels and limits. Its next version is 1.
+//
+// The rotation record of a rotated secret has its passwords too. So Purge removes that record as well, and refuses if
+// it could not. To find the record, an end-to-end token needs the right list or history.
 func (c *Client) Purge(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "purge", p, o.addTo(dsv.Op{Kind: dsv.OpPurge}), o)

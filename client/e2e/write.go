@@ -25,6 +25,16 @@ func metaOf(o client.WriteOptions) request.Meta {
 func deferToHolders(auth.Verb, dsv.Path) error { return nil }
 
 func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
+	if request.IsPlainPurge(op) {
+		result, err := s.purge(ctx, ns, []dsv.Op{op}, func() (dsv.BatchResult, error) {
+			w, err := s.write(ctx, ns, op, metaOf(o))
+			return dsv.BatchResult{Written: []dsv.Written{w}}, err
+		})
+		if err != nil {
+			return dsv.Written{}, err
+		}
+		return result.Written[0], nil
+	}
 	return s.write(ctx, ns, op, metaOf(o))
 }
 
@@ -50,7 +60,7 @@ func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m requ
 }
 
 func (s *session) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o client.WriteOptions) (dsv.BatchResult, error) {
-	return s.batch(ctx, ns, ops, metaOf(o))
+	return s.purge(ctx, ns, ops, func() (dsv.BatchResult, error) { return s.batch(ctx, ns, ops, metaOf(o)) })
 }
 
 func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {

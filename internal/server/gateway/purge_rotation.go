@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/attachment"
@@ -57,17 +56,11 @@ func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bo
 	return record, found, err
 }
 
-// isPlainPurge reports whether op is a purge that is not part of a move or a synchronization. Those treat the rotation
-// record like any other secret.
-func isPlainPurge(op dsv.Op) bool {
-	return op.Kind == dsv.OpPurge && op.MovedTo == "" && op.SyncMark == ""
-}
-
 // rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
 // could not be purged too.
 func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
 	for _, op := range ops {
-		if !isPlainPurge(op) {
+		if !request.IsPlainPurge(op) {
 			continue
 		}
 		secret := dsv.Path{NS: ns, Key: op.Key}
@@ -82,9 +75,8 @@ func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []d
 		if err == nil {
 			err = sec.shards.CheckUnlocked(record.NS)
 		}
-		if obstacle := dsv.AsError(err); obstacle != nil {
-			detail := fmt.Sprintf("%s has the passwords of %s and must be purged with it, but %s", record, secret, obstacle.Detail)
-			return nil, &dsv.Error{Kind: obstacle.Kind, Code: obstacle.Code, Detail: detail, Err: auth.ErrExplained}
+		if err != nil {
+			return nil, request.RotationRecordWouldStay(record, secret, err)
 		}
 		rotated = append(rotated, rotatedSecret{secret, record})
 	}
@@ -92,8 +84,7 @@ func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []d
 }
 
 // purgeRotationRecords purges the rotation records of secrets that have just been purged, even if the caller has
-// disconnected. The records come second, because a condition may keep the secret from being purged. Clients do not
-// retry the error that it returns, since a retry would find no secret.
+// disconnected. The records come second, because a condition may keep the secret from being purged.
 func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotated []rotatedSecret, m Meta) error {
 	var remaining []dsv.Path
 	var cause error
@@ -111,8 +102,7 @@ func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotate
 	if cause == nil {
 		return nil
 	}
-	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf(
-		"the purge took effect, but the passwords may be left in %v: purge that too. The cause: %s", remaining, dsv.AsError(cause).Detail))
+	return request.RotationRecordsLeft(remaining, cause)
 }
 
 // repeatsRotationRecordPurge reports whether every operation purges a rotation record at its default path, where both
@@ -122,8 +112,8 @@ func (sec *Secrets) repeatsRotationRecordPurge(s *Session, ns dsv.Namespace, ops
 	var paths []dsv.Path
 	for _, op := range ops {
 		record := dsv.Path{NS: ns, Key: op.Key}
-		secret, isRecord := attachment.SecretOf(record, attachment.Under(attachment.DefaultRoot).Labels)
-		if !isPlainPurge(op) || !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
+		secret, isRecord := request.SecretOfPurgedRecord(ns, op)
+		if !isRecord || !s.Can(OnSecret(auth.Destroy, secret)) {
 			return false
 		}
 		paths = append(paths, record, secret)

@@ -75,7 +75,7 @@ func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Met
 func (sec *Secrets) runOps(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
-	if slices.ContainsFunc(ops, isPlainPurge) {
+	if slices.ContainsFunc(ops, request.IsPlainPurge) {
 		return sec.runPurge(ctx, s, req, ops, compare)
 	}
 	return sec.runAudited(ctx, s, req, compare)

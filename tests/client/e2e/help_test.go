@@ -18,11 +18,11 @@ import (
 	"github.com/dsvault/dsv/internal/server/dev"
 )
 
-// started is the cluster that all tests share. The prefix "safe" is protected.
+// started is the cluster that all tests share. The prefix "safe" is protected, and so are its rotation records.
 var started *dev.Cluster
 
 func TestMain(m *testing.M) {
-	started = must(dev.Start(context.Background(), dev.Options{Memory: true, Protect: []string{"safe"}}))
+	started = must(dev.Start(context.Background(), dev.Options{Memory: true, Protect: []string{"safe", "rotation/safe"}}))
 	defer started.Close()
 	m.Run()
 }

@@ -1,0 +1,65 @@
+package e2e_test
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/attachment"
+)
+
+// rotated stores a secret and its rotation record, which lies under a root.
+func rotated(t *testing.T, c *client.Client, ns dsv.Namespace, root string) (secret, record dsv.Path) {
+	secret = in(ns, "DB")
+	record = must(attachment.RotationRecordUnder(root, secret))
+	labels := must(dsv.LabelsOf(map[string]string{attachment.RotationRecordLabel: root}))
+	must(c.Put(t.Context(), secret, text("password"), &client.WriteOptions{Metadata: &dsv.MetadataChange{Labels: labels}}))
+	must(c.Put(t.Context(), record, text("password"), &client.WriteOptions{Metadata: attachment.Under(root)}))
+	return secret, record
+}
+
+func TestAPurgeTakesTheRotationRecordAlong(t *testing.T) {
+	ctx, c := t.Context(), endToEnd(t)
+	exists := func(p dsv.Path) bool {
+		_, err := c.Head(ctx, p, nil)
+		return dsv.KindOf(err) != dsv.KindNotFound
+	}
+	secret, record := rotated(t, c, fresh("safe"), "safe/records")
+	_, err := c.Purge(ctx, secret, &client.WriteOptions{IfVersion: new(uint64(9))})
+	wantError(t, err, dsv.CodeVersionMismatch)
+
+	must(c.SetLimits(ctx, record.NS, dsv.LimitsChange{NoDestroy: new(true)}, nil))
+	_, err = c.Purge(ctx, secret, nil)
+	wantError(t, err, dsv.CodeLocked, "must be purged with it")
+	if !exists(secret) || !exists(record) {
+		t.Error("a refused purge has removed something")
+	}
+
+	secret, record = rotated(t, c, fresh("safe"), "safe/records")
+	must(c.Batch(ctx, secret.NS, []dsv.Op{{Kind: dsv.OpPurge, Key: secret.Key}}, nil))
+	if exists(secret) || exists(record) {
+		t.Error("a batch has left the password")
+	}
+
+	secret, record = rotated(t, c, fresh("safe"), attachment.DefaultRoot)
+	must(c.Purge(ctx, secret, nil))
+	if exists(secret) || exists(record) {
+		t.Error("a purge has left the password")
+	}
+	if w, err := c.Purge(ctx, record, nil); err != nil || !w.Unchanged {
+		t.Errorf("a program that purges the record itself gets %+v, %v", w, err)
+	}
+}
+
+func TestAPurgeLeavesWhatIsNotAttached(t *testing.T) {
+	ctx, c := t.Context(), endToEnd(t)
+	secret := in(fresh("safe"), "DB")
+	other := must(attachment.RotationRecordUnder("safe/others", secret))
+	labels := must(dsv.LabelsOf(map[string]string{attachment.RotationRecordLabel: "safe/others"}))
+	must(c.Put(ctx, secret, text("v"), &client.WriteOptions{Metadata: &dsv.MetadataChange{Labels: labels}}))
+	must(c.Put(ctx, other, text("v"), nil))
+	must(c.Purge(ctx, secret, nil))
+	if _, err := c.Head(ctx, other, nil); err != nil {
+		t.Error(err)
+	}
+}
