@@ -119,6 +119,10 @@ type History struct {
 	Versions  []Version         `json:"versions"`
 	Authors   map[string]string `json:"authors,omitempty"` // the token name of each author, even if the token was revoked
 	Position  Position          `json:"-"`
+
+	// PurgedStolen says that compromised nodes would expose a version that this name had before a purge or a move. It is
+	// set from format level 7 on.
+	PurgedStolen bool `json:"purged_stolen,omitempty"`
 }
 
 // Found is the result of a read: one version, and its interval that matches the request. Value is empty if the read
@@ -293,6 +297,11 @@ type SettingApplied struct {
 	// K is how many members can serve a read by themselves. A revoked token may still be able to read while at least K
 	// are Missing. K is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
 	K int `json:"k,omitempty"`
+
+	// Full lists those of Missing whose disks are too full to apply it. They refuse all callers until they have room.
+	Full []NodeID `json:"full,omitempty"`
+	// StopsReads says that too few members are left without those, so that reads fail until they have room.
+	StopsReads bool `json:"stops_reads,omitempty"`
 }
 
 // Action says what a change did to a secret. A later release may add actions.

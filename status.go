@@ -110,6 +110,10 @@ type MemberStatus struct {
 
 	LastBackup Time `json:"last_backup,omitzero"` // when its newest complete backup began
 
+	// SettingsRevision grows with each change of tokens, roles, issuers and bindings that the member has applied. It is 0
+	// if the member has not reported it, and in the status of a node of release 0.5 or earlier.
+	SettingsRevision uint64 `json:"settings_revision,omitempty"`
+
 	// RootKey identifies the node's root key. It is set only for the node that answered, from release 0.5 on.
 	RootKey string `json:"root_key,omitempty"`
 

@@ -22,7 +22,7 @@ func TestListOfCompromisedSecrets(t *testing.T) {
 	defer c.Close()
 	for key, value := range map[string]string{
 		"OLD": "old-value", "NEW": "replaced-value", "AGAIN": "again-value", "BACK": "back-value", "UNDONE": "undone-value",
-		"GONE": "gone-value", "FIELD": `{"user":"first-user","password":"same-password"}`,
+		"GONE": "gone-value", "PURGED": "purged-value", "FIELD": `{"user":"first-user","password":"same-password"}`,
 	} {
 		path, err := dsv.ParsePath("shop", key)
 		if err == nil {

@@ -291,6 +291,28 @@ func readHistory(
 	return versions, err
 }
 
+// CompromisedBeforePurge returns the highest CompromisedBeforeDestroy of the versions that purges have removed from a
+// name, or 0 if there are none.
+func CompromisedBeforePurge(tx store.Txn, p dsv.Partition, path dsv.Path) (most int, _ error) {
+	s, _, err := LookupSecret(tx, p, path)
+	if err != nil || s.GetPurgedTo() == 0 {
+		return 0, err
+	}
+	exposed, err := exposuresOf(tx, p)
+	if err != nil {
+		return 0, err
+	}
+	err = store.Walk(tx, versionPrefix(p, path), store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
+		v, err := versionOfRow(s, tx, p, it)
+		if err != nil || v.Number > s.GetPurgedTo() {
+			return false, err
+		}
+		most = max(most, exposed.shardsAt(v.CommittedOffset, v.exposure))
+		return true, nil
+	})
+	return most, err
+}
+
 // ShareSets returns the share sets of a secret's versions whose numbers exceed after, limit at most.
 func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit int) (sets []dsv.ShareSet, err error) {
 	items, _, err := tx.Scan(versionPrefix(p, path), store.Page{After: versionKey(p, path, after), Limit: limit})

@@ -171,7 +171,7 @@ func (w *world) checkCommandsWhileAhead(c *client.Client, p dsv.Path) {
 	}
 	history, err := c.History(ctx, p, nil)
 	w.must(err)
-	if v := history.Versions[0]; !leaks.WrittenBefore(time.Now())(v) || leaks.WrittenBefore(time.Now().Add(-time.Hour))(v) {
+	if v := history.Versions[0]; !leaks.WrittenBefore(time.Now()).Covers(v) || leaks.WrittenBefore(time.Now().Add(-time.Hour)).Covers(v) {
 		w.t.Errorf("--written-before misjudges %+v", v)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -47,6 +48,11 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.CompromisedBeforeDestroy)
 		collectAuthors(out.Authors, out.Versions[i])
 	}
+	purged, err := replica.Read(sec.db, func(tx store.Txn) (int, error) { return meta.CompromisedBeforePurge(tx, pos.Partition, path) })
+	if err != nil {
+		return dsv.History{}, request.WithOp(err, "history", path.String())
+	}
+	out.PurgedStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(purged)
 	return out, sec.resolveAuthorNames(sec.partitions.PartitionOf(path.NS), out.Authors)
 }
 

@@ -35,7 +35,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 		return err
 	}
 	if o.compromised { // The mark in the list needs no right to the history.
-		if err := keep(leaks.ByCompromise, func(n dsv.Name) bool { return n.Stolen }); err != nil {
+		if err := keep(leaks.ByCompromise(), func(n dsv.Name) bool { return n.Stolen }); err != nil {
 			return nil, err
 		}
 		for i := range names {
@@ -48,7 +48,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 		}
 	}
 
-	a.Note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from before a purge")
+	a.Note("note: this compares only with the versions that the searched secrets still have, so it misses a value from elsewhere, or from a purged secret of another name")
 	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
 	if reader.NoHistory {
 		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
