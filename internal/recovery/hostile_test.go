@@ -120,7 +120,7 @@ func TestForgedTokenInASnapshot(t *testing.T) {
 		a.Ready()
 		s := auth.Revocation(c.Admin.ID)
 		auth.SignAs(auth.Operator, c.Operator, c.Config().ClusterID, s)
-		if _, _, err := a.Rep.Settings.PutSetting(ctx, s); err != nil || a.Rep.Partitions.Tokens().Has(c.Admin.ID) {
+		if _, _, err := a.Rep.Settings.PutSetting(ctx, s, nil); err != nil || a.Rep.Partitions.Tokens().Has(c.Admin.ID) {
 			t.Errorf("he stays: %v", err)
 		}
 		a.Stop()

@@ -182,7 +182,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 		n.Start()
 		n.Ready()
 		c.ExchangeInfo(2)
-		_, _, err := n.Rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
+		_, _, err := n.Rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting(), nil)
 		c.ExchangeInfo(10)
 		r, out := closeCore(c)
 		_, from, _, err2 := r.chooseSnapshots(t.Context(), reportsOf(c), false)
@@ -217,7 +217,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		c.Must(err)
 		scope, _ := c.Nodes[0].Rep.Settings.SettingScope()
 		auth.SignAs(auth.Operator, compromised, scope.Config, s)
-		_, _, err = c.Nodes[0].Rep.Settings.PutSetting(t.Context(), s)
+		_, _, err = c.Nodes[0].Rep.Settings.PutSetting(t.Context(), s, nil)
 		time.Sleep(time.Second)
 		if err == nil {
 			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Partitions.Tokens().Has(tok.ID))

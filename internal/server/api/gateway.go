@@ -51,6 +51,7 @@ func GatewayOf(g *gateway.Gateway) *Gateway {
 // Authenticator turns a token into a session, and describes a token that it has refused.
 type Authenticator interface {
 	Authenticate(ctx context.Context, token dsv.Secret) (*gateway.Session, error)
+	AuthenticateScraper(ctx context.Context, token dsv.Secret) (*gateway.Session, error)
 	ExplainRefusal(token dsv.Secret) string
 	RefusedCaller(token dsv.Secret) audit.Caller
 }
@@ -64,6 +65,7 @@ type Secrets interface {
 	History(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
 	List(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ListOptions, selectors ...parse.Selector) (dsv.Names, error)
 	Namespaces(ctx context.Context, s *gateway.Session, o dsv.ListOptions) (dsv.Namespaces, error)
+	Lag(ns dsv.Namespace) time.Duration
 	Shards(ctx context.Context, s *gateway.Session, p dsv.Path) (dsv.Shards, error)
 	Operation(ctx context.Context, s *gateway.Session, id dsv.TxID) (dsv.Outcome, error)
 	Entry(ctx context.Context, s *gateway.Session, p dsv.Path, version uint64) (gateway.Entry, error)

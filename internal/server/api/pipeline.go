@@ -163,7 +163,11 @@ func (c *Call) sessionOf(credential string) (*gateway.Session, error) {
 func (c *Call) sessionOfBearer(token string) (*gateway.Session, error) {
 	secret := dsv.SecretOf([]byte(token))
 	defer secret.Wipe()
-	session, err := c.Gateway.Auth.Authenticate(c.ctx, secret)
+	authenticate := c.Gateway.Auth.Authenticate
+	if c.Route.Scraped {
+		authenticate = c.Gateway.Auth.AuthenticateScraper
+	}
+	session, err := authenticate(c.ctx, secret)
 	if err == nil {
 		return session, nil
 	}

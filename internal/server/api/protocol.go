@@ -70,6 +70,7 @@ type Route struct {
 
 	Write    bool // the route may change something, so a timeout leaves the outcome unknown
 	LongPoll bool // its requests are idle most of the time, and have a quota of their own
+	Scraped  bool // it serves the metrics, also while a full disk keeps the node from applying a change of tokens
 
 	// Handle either writes a response and returns nil, or returns the error to send.
 	Handle func(*Call) error

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -57,6 +58,22 @@ func (au *Authenticator) Authenticate(ctx context.Context, token dsv.Secret) (*S
 	if err := au.health.CanAuthenticate(); err != nil {
 		return nil, err
 	}
+	return au.sessionOf(ctx, token)
+}
+
+// AuthenticateScraper is Authenticate for a request of the metrics. It also works while a full disk keeps this node
+// from applying newer settings, since the metrics are what tells an operator of that. So a revoked token can read the
+// metrics until there is room.
+func (au *Authenticator) AuthenticateScraper(ctx context.Context, token dsv.Secret) (*Session, error) {
+	hasOtherCause := func(f *health.Finding) bool { return f.Kind != health.TokensStale }
+	if au.health.Has(health.DiskFull) && !slices.ContainsFunc(au.health.All(health.ClosesAuthenticate), hasOtherCause) {
+		return au.sessionOf(ctx, token)
+	}
+	return au.Authenticate(ctx, token)
+}
+
+// sessionOf is Authenticate without the check that this node's settings are up to date.
+func (au *Authenticator) sessionOf(ctx context.Context, token dsv.Secret) (*Session, error) {
 	sum := sha256.Sum256(token.Reveal())
 	signer, cached := au.signers.Get(sum)
 	if !cached {

@@ -65,3 +65,14 @@ func (sec *Secrets) waitLogEnd(ctx context.Context, p dsv.Partition, ends map[ds
 	}
 	return nil
 }
+
+// Lag returns how old the result of a local read of a namespace may be. The zero namespace stands for all.
+func (sec *Secrets) Lag(ns dsv.Namespace) (lag time.Duration) {
+	if !ns.IsZero() {
+		return sec.freshness.Lag(sec.partitions.PartitionOf(ns))
+	}
+	for p := range dsv.Partition(sec.partitions.Count()) {
+		lag = max(lag, sec.freshness.Lag(p))
+	}
+	return lag
+}

@@ -6,6 +6,7 @@ var causesOf = map[*Kind][]*Kind{
 	RootKeyAtRisk:    {KeeperDown},
 	LogDown:          {TopicsGone, TopicsMissing, TopicsUnusable, LogUnreached, LogClosed},
 	MemberUnjoined:   {LogDown},
+	DiskFillsUp:      {DiskFull},
 	Lagging:          {TopicsGone, TopicsMissing, LogDown},
 	BrokersOutOfSync: {LogDown},
 	StartStalled:     {TopicsMissing, TopicsUnusable, LogUnreached},
@@ -14,12 +15,12 @@ var causesOf = map[*Kind][]*Kind{
 	MemberStalled:    {TopicsGone, LogDamaged, LogClosed, LogCutOff},
 	MemberUnsure:     {TopicsGone, LogDown, LogDamaged, DigestsDiffer, NoReadQuorum},
 	NoWriteQuorum: {
-		MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, StoreDeleted, MemberDiverged, MemberStalled, DiskFillsUp,
-		MemberUnjoined,
+		DiskFull, MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, StoreDeleted, MemberDiverged, MemberStalled,
+		DiskFillsUp, MemberUnjoined,
 	},
 	NoReadQuorum: {
-		Unreadable, MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, AuditFailing, MemberDiverged, MemberEmpty,
-		MemberUnjoined,
+		Unreadable, DiskFull, MemberDown, MemberSealed, LogDamaged, DatabaseUnreachable, AuditFailing, MemberDiverged,
+		MemberEmpty, MemberUnjoined,
 	},
 }
 

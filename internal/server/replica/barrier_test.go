@@ -165,7 +165,7 @@ func TestPutSettingOutcome(t *testing.T) {
 		put := func(ctx context.Context) error {
 			s, err := auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
 			c.Must(err)
-			_, _, err = n.Rep.Settings.PutSetting(ctx, c.Signed(s).GetSetting())
+			_, _, err = n.Rep.Settings.PutSetting(ctx, c.Signed(s).GetSetting(), nil)
 			return err
 		}
 		c.Must(put(context.Background()))

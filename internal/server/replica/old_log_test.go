@@ -25,7 +25,7 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 		if dsv.CodeOf(rep.Health.CanAuthenticate()) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", rep.Health.CanAuthenticate())
 		}
-		if _, _, err := rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+		if _, _, err := rep.Settings.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting(), nil); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it takes a revocation: %v", err)
 		}
 	})

@@ -66,8 +66,11 @@ func (se *Settings) mayVerify() error {
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the settings with it,
 // and whether it has revoked an id that no token ever had. A setting that would have no effect is not appended: a
-// repeated revocation or change of the policy succeeds, and any other is refused.
-func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, unknownID bool, err error) {
+// repeated revocation or change of the policy succeeds, and any other is refused. Before it appends a setting that takes
+// no right away, it calls mayAdd, unless that is nil. An error from mayAdd refuses the setting.
+func (se *Settings) PutSetting(
+	ctx context.Context, s *metapb.Setting, mayAdd func(context.Context) error,
+) (revision uint64, unknownID bool, err error) {
 	if err := se.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
 	}
@@ -83,6 +86,12 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 		if err := se.clock.checkSettingTime(ctx, s); err != nil {
 			return 0, false, err
 		}
+		takesAway, readErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.MayTakeAway(tx, s) })
+		if mayAdd != nil && readErr == nil && !takesAway { // After an error the log decides.
+			if err := mayAdd(ctx); err != nil {
+				return 0, false, err
+			}
+		}
 		var sent bool
 		offset, sent, err = se.appender.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		if !sent {
@@ -97,13 +106,7 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 	tombstone, readErr := Read(se.db, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, s.GetId()) })
 	tookEffect, holdsErr := Read(se.db, func(tx store.Txn) (bool, error) { return control.IsApplied(tx, s) })
 	if err := cmp.Or(err, readErr, holdsErr); err != nil {
-		return 0, false, &dsv.Error{
-			Kind: dsv.KindUnknownOutcome,
-			Code: dsv.CodeOutcomeUnknown,
-			Detail: "it is not known yet whether the change took effect; " +
-				"repeat a revocation, and revoke a new token that you cannot use",
-			Err: err,
-		}
+		return 0, false, unknownSettingOutcome(err)
 	}
 
 	if !tookEffect {
@@ -119,6 +122,16 @@ func (se *Settings) PutSetting(ctx context.Context, s *metapb.Setting) (revision
 	revision = min(uint64(offset)+1, se.partitions.Tokens().Revision())
 	revokesToken := control.IsRevocation(s) && s.GetType() == auth.TokenType
 	return revision, revokesToken && tombstone != nil && tombstone.GetCreatedUs() == 0, nil
+}
+
+// unknownSettingOutcome returns the error for a setting that may be in the log, and that this node has not applied.
+func unknownSettingOutcome(cause error) error {
+	detail := "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"
+	if dsv.CodeOf(cause) == dsv.CodeDiskFull {
+		detail = "the change is in the log, and may take effect at any time, but this node's disk is too full to apply it. " +
+			"Once one node has applied it, all full nodes refuse their callers until they have room: see docs/runbooks/disk-full.md"
+	}
+	return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Detail: detail, Err: cause}
 }
 
 // precheckSetting validates a setting against the applied state. It returns -1 if the setting is to be appended. For

@@ -132,7 +132,7 @@ func TestUnauthenticatedClientsLearnOfNoToken(t *testing.T) {
 			c.Must(err)
 			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
 				outsider.Sign(c.Config().ClusterID, s)
-				if _, _, err := n.Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+				if _, _, err := n.Rep.Settings.PutSetting(context.Background(), s, nil); dsv.KindOf(err) != dsv.KindDenied {
 					t.Errorf("revision %d: %v", s.Revision, err)
 				}
 			}
@@ -146,7 +146,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 		n := c.Nodes[0]
 		c.RevokeToken(c.Admin.ID)
 		n.Applied(commitlog.Control, 3)
-		if _, _, err := n.Rep.Settings.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
+		if _, _, err := n.Rep.Settings.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting(), nil); dsv.CodeOf(err) != dsv.CodeAdministration {
 			t.Errorf("signed by who was dismissed: %v", err)
 		}
 		put := func(key ed25519.PrivateKey) bool {
@@ -247,7 +247,7 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 		c.Must(err)
 		s := &metapb.Setting{Type: auth.TokenType, Id: outsider.ID, Revision: 1, Value: value}
 		outsider.Sign(c.Config().ID(), s)
-		if _, _, err := c.Nodes[0].Rep.Settings.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+		if _, _, err := c.Nodes[0].Rep.Settings.PutSetting(context.Background(), s, nil); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("got %.200v", err)
 		}
 	})

@@ -132,6 +132,7 @@ func (r *report) applyInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) 
 	m.Lag = max(0, applied-info.Applied)
 	m.Stalled = replica.Stalled(info)
 	m.Level = int(info.Level)
+	m.SettingsRevision = info.Settings
 
 	// With an older CONFIG, the member may not know that it is a holder.
 	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch

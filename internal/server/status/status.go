@@ -128,6 +128,7 @@ func (rp *Reporter) collect(ctx context.Context, e effort) *report {
 	r.localInfo = rp.cfg.Inspector.Info()
 	self.Whole = r.localInfo.InSync && !rp.cfg.Peers.LacksNotes() && self.State == stateAlive
 	self.Stalled = replica.Stalled(r.localInfo)
+	self.SettingsRevision = r.localInfo.Settings
 	r.cutOffFromKafka = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
 	r.addDisagreement()

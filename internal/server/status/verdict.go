@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/server/replica"
 )
 
 // setState sets the cluster's state to that of the worst finding, and lists the findings as its reasons.
@@ -42,8 +43,11 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 		found = append(found, throughPeers(m.Node, commitlog.Cause(r.infoOf(m).GetOutage())))
 	}
 	if m.AuditFailing {
-		found = append(found, health.AuditFailing.Newf(
-			"%s cannot write its audit log, and gives readers no shards: its log says why", m.Node))
+		f := health.AuditFailing.Newf("%s cannot write its audit log, and gives readers no shards: its log says why", m.Node)
+		if diskFull(m) {
+			f = f.DueTo(health.DiskFillsUp)
+		}
+		found = append(found, f)
 	}
 	if m.StaleKeepers {
 		found = append(found, health.KeepersStale.Newf("the configuration file of %s names other keepers or another "+
@@ -96,6 +100,7 @@ func (r *report) plural(m dsv.MemberStatus, kind *health.Kind) string {
 // plurals has the texts of the findings that are shown once for all members that have them.
 var plurals = map[*health.Kind]string{
 	health.MemberDown:          "%s do not answer",
+	health.DiskFull:            "the disks of %s are full: they apply no changes, and refuse all callers after a change of access",
 	health.MemberStopping:      "%s are stopping",
 	health.MemberDiverged:      "%s give no shards of some or all secrets, since they cannot follow the log",
 	health.MemberStalled:       "%s take no writes",
@@ -126,6 +131,8 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 	case r.tooOld(m):
 		return health.MemberStalled.Newf("%s takes no writes: %w", m.Node,
 			health.VersionTooOld.Newf("its version of DSV is too old for level %d", r.st.Level))
+	case r.stalled(m) && replica.TooFullToApply(m.DiskFree, m.DiskFloor):
+		return health.DiskFull.Newf("the disk of %s is full: it applies no changes, and refuses all callers after a change of access", m.Node)
 	case other && m.Stopped != nil:
 		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
 			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)

@@ -349,3 +349,8 @@ func (c *Gateway) VerifyStore(_ context.Context, _ *gateway.Session, reload uint
 	}
 	return report, err
 }
+
+// AuthenticateScraper implements api.Authenticator.
+func (c *Gateway) AuthenticateScraper(ctx context.Context, token dsv.Secret) (*gateway.Session, error) {
+	return c.Authenticate(ctx, token)
+}

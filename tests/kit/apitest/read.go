@@ -180,3 +180,6 @@ func (c *Gateway) IdempotencyKeyState(*gateway.Session, dsv.Namespace, string) (
 func (c *Gateway) AcquireCPU(context.Context, *gateway.Session) (func(), error) {
 	return func() {}, nil
 }
+
+// Lag implements api.Secrets.
+func (c *Gateway) Lag(dsv.Namespace) time.Duration { return 0 }

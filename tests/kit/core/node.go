@@ -410,6 +410,9 @@ func (n *Node) View(f func(store.Txn) error) {
 	n.c.Must(n.Rep.Database.View(f))
 }
 
+// NoView is a view of a node that knows nothing, for a test that replaces some of its methods.
+var NoView status.NodeView = noProbe{}
+
 // noProbe is a status.Probe that knows nothing: these nodes have neither gossip nor keepers.
 type noProbe struct{}
 

@@ -85,6 +85,9 @@ func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	if mode != dsv.Strict && mode != dsv.Index && mode != dsv.Local {
 		return mode, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
+	if mode == dsv.Local { // Every answer gets the header, since "not found" may be out of date too.
+		c.setLag(c.Gateway.Secrets.Lag(c.Path.NS))
+	}
 	text := c.Header("Dsv-Min-Position")
 	if text == "" {
 		return mode, nil, nil

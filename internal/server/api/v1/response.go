@@ -38,9 +38,13 @@ func (c call) replyWithPosition(v any, err error, p dsv.Position, lag time.Durat
 func (c call) setPosition(p dsv.Position, lag time.Duration, local bool) {
 	h := c.W.Header()
 	h["Dsv-Position"] = []string{p.String()}
-	if local || lag > 0 {
-		h["Dsv-Lag"] = []string{strconv.FormatInt(lag.Milliseconds(), 10)}
+	if lag > 0 || local && h["Dsv-Lag"] == nil {
+		c.setLag(lag)
 	}
+}
+
+func (c call) setLag(lag time.Duration) {
+	c.W.Header()["Dsv-Lag"] = []string{strconv.FormatInt(lag.Milliseconds(), 10)}
 }
 
 func etag(version uint64) []string { return []string{`"` + strconv.FormatUint(version, 10) + `"`} }

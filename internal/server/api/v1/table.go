@@ -34,8 +34,8 @@ func (Protocol) Routes() []api.Route {
 		{Method: get, Pattern: "/readyz", Guard: api.Public, Handle: api.Readyz},
 		{Method: head, Pattern: "/readyz", Guard: api.Public, Handle: api.Readyz},
 		{Method: get, Pattern: "/v1/openapi.json", Guard: api.Public, Handle: sendOpenAPI},
-		{Method: get, Pattern: "/metrics", Guard: api.Observe, Handle: handler(call.metrics)},
-		{Method: head, Pattern: "/metrics", Guard: api.Observe, Handle: handler(call.metrics)},
+		{Method: get, Pattern: "/metrics", Guard: api.Observe, Scraped: true, Handle: handler(call.metrics)},
+		{Method: head, Pattern: "/metrics", Guard: api.Observe, Scraped: true, Handle: handler(call.metrics)},
 
 		// The cluster.
 		{Method: get, Pattern: "/v1/cluster", Guard: api.Observe, Handle: handler(call.cluster)},
