@@ -65,6 +65,9 @@ type Config struct {
 	// Confirmed is called whenever an end-to-end client learns the cluster's configuration. It must not use the client.
 	// If it is nil, [Confirmation.Warning] goes to the default logger of package slog.
 	Confirmed func(Confirmation)
+	// Lagging, if set, is called for each answer, also "not found", that comes from a node which is behind the log. It
+	// gets how old a local read may be there, and may be called concurrently.
+	Lagging func(time.Duration)
 	// BeforeValue, if set, is called before a value for a namespace is sent to a node, except in end-to-end mode. If it
 	// returns an error, nothing is sent.
 	BeforeValue func(context.Context, *Client, dsv.Namespace) error

@@ -124,7 +124,20 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, 
 	if err != nil {
 		return nil, unreachableError(q, endpoint, sent, err)
 	}
+	c.reportLag(resp.Header)
 	return readResponse(q, endpoint, resp)
+}
+
+// lagOf returns the value of the header DSV-Lag, or 0 if there is none.
+func lagOf(header http.Header) time.Duration {
+	millis, _ := strconv.ParseInt(header.Get("Dsv-Lag"), 10, 64)
+	return time.Duration(millis) * time.Millisecond
+}
+
+func (c *Client) reportLag(header http.Header) {
+	if c.cfg.Lagging != nil && lagOf(header) > 0 {
+		c.cfg.Lagging(lagOf(header))
+	}
 }
 
 // noRedirect keeps the token from going to an address that the caller has not named.
@@ -148,8 +161,7 @@ func newResponse(status int, header http.Header, body []byte) *response {
 	if err != nil {
 		position.Offset = -1
 	}
-	lag, _ := strconv.ParseInt(header.Get("DSV-Lag"), 10, 64) // 0 where there is none
-	return &response{status, header, body, position, time.Duration(lag) * time.Millisecond}
+	return &response{status, header, body, position, lagOf(header)}
 }
 
 // errorFromResponse returns the error in a response. A response without DSV-Code comes from a proxy, a login page or

@@ -200,6 +200,7 @@ func (c *Client) doAtHolders(ctx context.Context, q *call, token string) (_ *res
 	if err != nil {
 		return nil, err
 	}
+	c.reportLag(header)
 	return newResponse(http.StatusOK, header, body), nil
 }
 

@@ -80,6 +80,9 @@ func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (r
 		req.skipPutsBody = func() []byte { return direct.Encode(q) }
 	}
 	_, err := s.agree(ctx, req)
+	if s.cfg.Lagging != nil && len(r.results) > 0 && r.results[0].Lag > 0 {
+		s.cfg.Lagging(r.results[0].Lag)
+	}
 	return r, cmp.Or(err, r.err)
 }
 

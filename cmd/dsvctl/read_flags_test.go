@@ -37,3 +37,26 @@ func TestExportReadsValuesLocally(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Each command that reads locally warns once of a node that lags, also if the node finds nothing.
+func TestALaggingNodeIsReported(t *testing.T) {
+	for _, status := range []int{http.StatusOK, http.StatusNotFound} {
+		for lag, warnings := range map[string]int{"0": 0, "90000": 1} {
+			getenv := nodeThatDoes(t, func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("DSV-Code", "ok")
+				w.Header().Set("DSV-Lag", lag)
+				w.WriteHeader(status)
+				_, _ = io.WriteString(w, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1}`)
+			})
+			for _, command := range []string{"secret get K", "secret list", "secret history K", "secret export -", "ns list"} {
+				printed, _ := runInProcess(t, getenv, command+" -n a --consistency local")
+				if strings.Count(printed, "may lack the changes of the last 1m30s") != warnings {
+					t.Errorf("%s, with status %d and a lag of %s:\n%s", command, status, lag, printed)
+				}
+			}
+			if printed, _ := runInProcess(t, getenv, "secret get a:K"); strings.Contains(printed, "behind the log") {
+				t.Errorf("a strict read warns: %s", printed)
+			}
+		}
+	}
+}

@@ -5,6 +5,8 @@ package cmdutil
 import (
 	"io"
 	"os"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +27,8 @@ type App struct {
 	StdinRead      bool // A "-" on the command line has consumed Stdin.
 	Waiting        *waiting.Notice
 	meter          *output.Meter
-	stepLog        *stepLog // see ReportsSteps
+	stepLog        *stepLog            // see ReportsSteps
+	warnOfLag      func(time.Duration) // nil unless the command reads with --consistency local
 
 	Flags    Options // the global flags as they were given
 	Settings Settings
@@ -45,8 +48,22 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	for _, note := range flags.Warnings(cmd) {
 		a.Note("note: %s", note)
 	}
+	if f := cmd.Flag("consistency"); f != nil && f.Value.String() == string(dsv.Local) {
+		a.warnOfLag = lagWarner(a)
+	}
 	cmd.SetContext(startWaitNotice(cmd.Context(), a))
 	return nil
+}
+
+// lagWarner returns a function that warns of a lagging node at its first call.
+func lagWarner(a *App) func(time.Duration) {
+	var once sync.Once
+	return func(lag time.Duration) {
+		once.Do(func() {
+			a.Note("warning: the node is behind the log, so this answer may lack the changes of the last %s: dsvctl status says why",
+				max(lag.Round(time.Second), time.Second))
+		})
+	}
 }
 
 // Remote sets run as the body of cmd, and passes it a client of the cluster.

@@ -177,6 +177,7 @@ func (a *App) Client() (*client.Client, error) {
 	cfg.Login = s.AutoLogin
 	cfg.Confirmed = memory.Confirmed
 	cfg.BeforeValue = memory.BeforeValue
+	cfg.Lagging = a.warnOfLag
 	a.WarnIfReadable(s.TokenFile)
 	if showsWaitNotes(a) {
 		var noted sync.Once
