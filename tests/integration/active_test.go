@@ -64,7 +64,9 @@ func TestAChangeThatIsNotActiveIsNoSuccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(6, "token revoke --timeout 3s "+tokens[1])
+	expect(6, "token revoke --timeout 1s second")
 	expect(6, "role delete --timeout 3s readers")
+	expect(6, "role delete --timeout 1s readers")
 	expect(6, "operator replace"+signed)
 	expect(6, "protect second --yes"+signed)
 	expect(6, "nodes new-key n2"+signed)

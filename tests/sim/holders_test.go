@@ -92,6 +92,29 @@ func TestASpareThatLagsIsNotInSync(t *testing.T) {
 	})
 }
 
+func TestARepeatedRemovalWaitsForTheSuccessors(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		n6 := w.newSlot(5)
+		w.must(w.changeMembers(context.Background(), io.Discard, membership.Change{New: n6.described()}))
+		w.nodes = append(w.nodes, n6)
+		w.crash(1, true)
+		time.Sleep(20 * time.Second)
+		remove := func() error {
+			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+			defer cancel()
+			return w.changeMembers(ctx, io.Discard, membership.Change{Old: "n2", Gone: true})
+		}
+		for run := range 2 {
+			if err := remove(); err == nil || !strings.Contains(err.Error(), "too few nodes have all their shards") {
+				w.t.Errorf("run %d, while the successor is off: %v", run+1, err)
+			}
+		}
+		w.start(5)
+		w.must(remove())
+	})
+}
+
 // Maybe only one node has the right to trim. If the others began the next checkpoint before it has, it would keep the
 // records of both.
 func TestNoCheckpointBeforeTheTrim(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/operator/protect"
@@ -233,18 +234,42 @@ func finishRemoval(ctx context.Context, d *setup.Directory, l *configlog.Log, ch
 		return err
 	}
 	nodes, err := announce(d, key, ch)
-	if err == nil && ch.New.ID != "" {
-		err = awaitLearners(ctx, d, nodes, l.Found.Config, map[dsv.NodeID]int{ch.New.ID: 1}, ch)
+	if err == nil {
+		err = awaitLearners(ctx, d, nodes, l.Found.Config, successors(l.Found.Configs, l.Found.Config, ch), ch)
 	}
 	if err != nil {
 		return err
 	}
 	protect.PrintFingerprint(d)
 	err = dropMember(d, ch.Old)
-	if c := l.Found.Config; c.MinHolders(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Client).FreshReport))) < c.Q.N { // nobody knows any more who its learners were
+	if c := l.Found.Config; c.MinHolders(inSyncOf(reports.Ask(ctx, nodes, c.Epoch, (*recovery.Client).FreshReport))) < c.Q.N {
 		d.Printf("WARNING: not all nodes have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
+}
+
+// successors returns the members that may still lack shards after the removal of ch.Old, with the number of partitions
+// that each has taken over. Only a member that is gone is removed before they have them. now is the newest CONFIG of chain.
+func successors(chain []*metapb.Config, now meta.Config, ch Change) map[dsv.NodeID]int {
+	taken := map[dsv.NodeID]int{}
+	if ch.New.ID != "" {
+		taken[ch.New.ID] = 0
+	}
+	var before meta.Config
+	for _, pb := range chain {
+		after, _ := meta.Accept(before, pb)
+		for p, holders := range before.Holders {
+			rank := slices.Index(holders, ch.Old)
+			if !ch.Gone || rank < 0 {
+				continue
+			}
+			if next := after.Holders[p][rank]; slices.Contains(now.Members, next) {
+				taken[next]++
+			}
+		}
+		before = after
+	}
+	return taken
 }
 
 // plan returns the CONFIG in which the new node is a member and the leaving node has learners. learners says

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -40,6 +41,24 @@ func ProveMember(ctx context.Context, scope dsv.SettingScope, member dsv.NodeID,
 			"the present member key of %s. Unless a node lags, see docs/runbooks/member-key-mismatch.md", address, member))
 	}
 	return nil
+}
+
+// Members returns the members of the CONFIG that scope identifies, and its k. It takes that CONFIG from the first of
+// the endpoints that has it. Only the names are proven: the addresses are as that endpoint tells them.
+func Members(ctx context.Context, scope dsv.SettingScope, endpoints []string) (members []dsv.MemberStatus, k int, _ error) {
+	for _, endpoint := range endpoints {
+		_, cluster, err := queryPeer(ctx, strings.TrimSuffix(strings.TrimPrefix(endpoint, "https://"), "/"))
+		if err != nil {
+			continue
+		}
+		conf, err := meta.ReadChainAsClient(cluster.Configs, scope.Cluster)
+		if err != nil || conf.ID() != scope.Config {
+			continue
+		}
+		withAddress := func(m dsv.NodeID) dsv.MemberStatus { return dsv.MemberStatus{Node: m, Addr: cluster.Addresses[m]} }
+		return lists.Map(conf.Members, withAddress), conf.Q.K, nil
+	}
+	return nil, 0, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no address tells the cluster's present members")
 }
 
 // FirstClient returns a client with the directory's first token, which asks no node twice. It has those of Endpoints

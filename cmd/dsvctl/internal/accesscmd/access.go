@@ -29,7 +29,8 @@ func New(a *cmdutil.App) *cobra.Command {
 
 Roles, issuers and bindings that are not in the file are deleted. Unchanged ones
 keep their logins. The whole file is checked before the first change. If a run
-is interrupted, run it again.
+is interrupted, run it again. Even if nothing is left to change, the exit code is
+6 until the nodes confirm the file as they confirm a token revoke.
 
 Issuers and bindings take the flags of their create commands as keys, with _ in
 place of -:

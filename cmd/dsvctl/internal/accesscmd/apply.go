@@ -29,6 +29,9 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 	if err != nil {
 		return err
 	}
+	if err := signing.KeepOrdinaryToken(a); err != nil {
+		return err
+	}
 	observer, err := signing.Observer(a).Client()
 	if err != nil {
 		return err
@@ -49,13 +52,26 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 		return err
 	}
 	if dryRun || len(changes) == 0 {
-		return printChanges(a, changes, dryRun)
+		err = printChanges(a, changes, dryRun)
+	} else {
+		err = signing.WithSigner(a, func(sign signing.Signer) error {
+			if err := checkSigner(ctx, observer, changes, sign); err != nil {
+				return err
+			}
+			return applySigned(ctx, a, c, sign, changes)
+		})
 	}
-	return signing.WithSigner(a, func(sign signing.Signer) error {
-		if err := checkSigner(ctx, observer, changes, sign); err != nil {
-			return err
+	if err != nil || dryRun {
+		return err
+	}
+	// An earlier run may have left changes that are not active, and those are missing from this run's plan.
+	return signing.ConfirmState(ctx, a, func(ctx context.Context, node *client.Client) (bool, error) {
+		items, err := lookup.PolicyItems(ctx, node)
+		if err != nil {
+			return false, err
 		}
-		return applySigned(ctx, a, c, sign, changes)
+		left, err := policyfile.Plan(file, items)
+		return len(left) == 0, err
 	})
 }
 

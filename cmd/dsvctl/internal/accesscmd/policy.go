@@ -1,6 +1,7 @@
 package accesscmd
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
 	"github.com/dsvault/dsv/internal/auth"
@@ -100,6 +102,10 @@ func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
 			return err
 		}
 		item, all, err := n.find(cmd.Context(), a, list[0])
+		if dsv.KindOf(err) == dsv.KindNotFound { // An earlier run may have deleted it, without a confirmation.
+			unconfirmed := signing.ConfirmState(cmd.Context(), a, lacksItem(policyfile.Ref{Type: n.name, Path: list[0]}))
+			return cmp.Or(unconfirmed, err)
+		}
 		if err != nil {
 			return err
 		}
@@ -126,6 +132,14 @@ func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
 		return nil
 	})
 	return q.Register(a, cmd)
+}
+
+// lacksItem is the state after the deletion of an item.
+func lacksItem(ref policyfile.Ref) signing.State {
+	return func(ctx context.Context, node *client.Client) (bool, error) {
+		items, err := lookup.PolicyItems(ctx, node)
+		return !slices.ContainsFunc(items, func(item policyfile.Item) bool { return item.Ref == ref }), err
+	}
 }
 
 func (n policyKind) list(a *cmdutil.App) *cobra.Command {

@@ -3,6 +3,7 @@ package signing
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -15,12 +16,25 @@ import (
 func Send(ctx context.Context, a *cmdutil.App, c *client.Client, s *auth.Setting, sign Signer) error {
 	done, err := signAndSend(ctx, a, c, s, sign)
 	noteMissing(a, done)
+	noteFull(a, done)
 	return err
 }
 
 func noteMissing(a *cmdutil.App, done dsv.SettingApplied) {
-	if len(done.Missing) > 0 {
-		a.Note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", done.Missing)
+	if len(done.Missing) > len(done.Full) {
+		others := slices.DeleteFunc(slices.Clone(done.Missing), func(m dsv.NodeID) bool { return slices.Contains(done.Full, m) })
+		a.Note("these nodes have not applied it, and accept the old tokens until they do, even revoked ones; dsvctl status says why: %v", others)
+	}
+}
+
+// noteFull says what a change costs at the nodes whose disks are too full to apply it.
+func noteFull(a *cmdutil.App, done dsv.SettingApplied) {
+	const runbook = "see docs/runbooks/disk-full.md"
+	switch {
+	case done.StopsReads:
+		a.Note("WARNING: this change stops reads until there is room on the full disks of %v, since those nodes now refuse all callers: %s", done.Full, runbook)
+	case len(done.Full) > 0:
+		a.Note("warning: the disks of %v are too full to apply this change, so those nodes refuse all callers until there is room: %s", done.Full, runbook)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
@@ -44,14 +45,28 @@ func tokenID(ctx context.Context, a *cmdutil.App, name string) (string, error) {
 			continue
 		}
 		answer := strings.Join(ids, ", ")
-		if seen[answer] || len(nodes) == 1 {
-			return lookup.OnlyToken(name, ids)
+		if !seen[answer] && len(nodes) > 1 {
+			seen[answer] = true
+			continue
 		}
-		seen[answer] = true
+		if len(ids) == 0 { // An earlier run may have revoked it, without a confirmation.
+			if err := signing.ConfirmState(ctx, a, lacksToken(name)); err != nil {
+				return "", err
+			}
+		}
+		return lookup.OnlyToken(name, ids)
 	}
 	a.Note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
 	if failed == nil {
 		failed = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no two nodes agree on the tokens of that name")
 	}
 	return "", failed
+}
+
+// lacksToken is the state after the revocation of the only token with a name.
+func lacksToken(name string) signing.State {
+	return func(ctx context.Context, node *client.Client) (bool, error) {
+		ids, err := lookup.TokensNamed(ctx, node, name)
+		return len(ids) == 0, err
+	}
 }
