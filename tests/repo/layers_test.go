@@ -50,7 +50,7 @@ var rules = []rule{
 		why:  "the end-to-end client links the protocol, and no other part of a node",
 		from: []string{"client/e2e"},
 		only: []string{
-			".", "client$", "internal/base", "internal/auth", "internal/direct", "internal/envfile", "internal/jwt",
+			".", "client$", "internal/base", "internal/attachment", "internal/auth", "internal/direct", "internal/envfile", "internal/jwt",
 			"internal/meta", "internal/request", "internal/shard",
 		},
 	},
