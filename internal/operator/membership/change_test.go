@@ -102,7 +102,10 @@ func TestMembersComeAndGo(t *testing.T) {
 		}
 	}
 	mark := l.CompromiseMark(setuptest.Stored(t, l).Nodes[0].Host)
-	if out, err := change(Change{Old: "n1", Compromised: true}); err != nil || !strings.Contains(out, "WARNING: not all nodes") || len(setuptest.Stored(t, l).Nodes) != 5 {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := changeMembers(ctx, l.Dir, l.OperatorKey(1), Change{Old: "n1", Compromised: true}, interruptsWait(cancel))
+	if err == nil || !strings.Contains(err.Error(), "too few nodes have all their shards") || len(setuptest.Stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(setuptest.Stored(t, l).Nodes))
 	}
 	if !setup.Exists(mark) {
@@ -114,6 +117,16 @@ func TestMembersComeAndGo(t *testing.T) {
 	if _, err := change(Change{New: setup.Node{ID: "N7", Host: "x"}}); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("a bad name: %v", err)
 	}
+}
+
+// interruptsWait is the output of a command that is canceled once it waits for nodes.
+type interruptsWait context.CancelFunc
+
+func (cancel interruptsWait) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "waiting:") {
+		cancel()
+	}
+	return len(line), nil
 }
 
 // lastStep removes n1, as a run does that ends right behind that.
