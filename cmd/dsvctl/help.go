@@ -42,10 +42,11 @@ More:
   dsvctl help --all        All commands and global flags
 
 Flags:
-      --context string     cluster to use, by its name in dsvctl context list
-  -n, --namespace string   namespace, like team-a/app
-  -o, --output string      table, json or yaml
-      --version            print the version
+      --context string       cluster to use, by its name in dsvctl context list
+  -e, --environment string   environment of the project, like prod
+  -n, --namespace string     namespace, like team-a/app
+  -o, --output string        table, json or yaml
+      --version              print the version
 `
 
 // addSection adds commands to the root, which its help lists under a title. The sections keep their order.

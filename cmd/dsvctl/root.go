@@ -47,6 +47,7 @@ func newRoot(a *cmdutil.App) *cobra.Command {
 	complete.Words(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", complete.Namespaces(a)) // the flag exists
 	_ = root.RegisterFlagCompletionFunc("context", complete.Contexts(a))
+	_ = root.RegisterFlagCompletionFunc("environment", complete.Environments(a))
 	addCommands(a, root)
 	setHelp(a, root)
 	eachCommand(root, func(cmd *cobra.Command) {

@@ -15,6 +15,10 @@ type Request struct {
 	Addr    Addrs  // of --addr
 	Flag    string // the name in --context
 	Project string // the name in the project file
+
+	// Environment is the own context of the environment that -e names. If the user has it, it counts as --context, so
+	// that no variable sends the secrets of one environment to the cluster of another.
+	Environment string
 }
 
 // Choice is the context that a command uses.
@@ -35,6 +39,12 @@ func (f File) Choose(r Request) (Choice, error) {
 		return Choice{}, nil
 	}
 	s, err := f.Load()
+	flag := "--context"
+	if _, isKnown := s.Contexts[r.Environment]; isKnown && r.Flag == "" {
+		flag = "-e"
+		r.Flag = r.Environment
+		named = r.Environment
+	}
 	if named == "" && len(fromEnv) > 0 { // A faulty file does not stop a command that needs none.
 		return f.withoutCurrent(s, "DSV_ADDR"), nil
 	}
@@ -48,6 +58,8 @@ func (f File) Choose(r Request) (Choice, error) {
 	}
 	c, err := s.Get(name)
 	switch {
+	case err != nil && len(given) == 0 && name == r.Project && r.Flag == "":
+		return Choice{}, fmt.Errorf("%w. The project asks for that name: if you have its cluster under another, set DSV_CONTEXT to that one", err)
 	case err != nil && (len(given) == 0 || r.Flag != ""):
 		return Choice{}, err
 	case !c.Addr.Covers(given) && named == "":
@@ -57,7 +69,7 @@ func (f File) Choose(r Request) (Choice, error) {
 	case !c.Addr.Covers(given):
 		return Choice{Note: fmt.Sprintf("the context %s is not used, because %s names another address", name, source)}, nil
 	case r.Flag != "" && !c.Addr.Covers(fromEnv):
-		note := "--context overrides DSV_ADDR, so the variables for that other cluster are not used"
+		note := flag + " overrides DSV_ADDR, so the variables for that other cluster are not used"
 		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
 	}
 	return Choice{Context: c, Name: name}, nil

@@ -1,9 +1,11 @@
-// Package project reads and writes the project file, which gives the commands in a repository their context, their
-// namespaces and their .env file. The file is untrusted. So it can hold no address or command, and takes effect only
+// Package project reads and writes the project file, which gives the commands in a repository their environments and
+// their .env files. The file is untrusted. So it can hold no address or command, and takes effect only
 // with the settings that the user has accepted for its directory.
 package project
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,11 +17,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
 	"github.com/dsvault/dsv/internal/cli/outfile"
-	"github.com/dsvault/dsv/internal/contexts"
 )
 
 // FileName is the name of a project file.
@@ -38,39 +38,40 @@ func HowToAccept(path string) string {
 
 // The limits keep a file small enough for a user to review all that they accept.
 const (
-	maxSize       = 16 << 10
-	maxNamespaces = 16
-	maxPath       = 255
+	maxSize         = 16 << 10
+	maxNamespaces   = 16
+	maxEnvironments = 32
+	maxPath         = 255
 )
 
-// Settings are the content of a project file. Each may be left out.
+// Settings are the content of a project file. Each may be left out. Their JSON form is what a user has accepted, so a
+// new field must be omitted when it is empty.
 type Settings struct {
 	Context    string   `yaml:"context,omitempty" json:"context,omitempty"`
 	Namespaces []string `yaml:"namespaces,omitempty,flow" json:"namespaces,omitempty"` // later ones win
 	EnvFile    string   `yaml:"env_file,omitempty" json:"env_file,omitempty"`          // from the file's directory, with slashes
+
+	// PersonalFile is like EnvFile, for the file in which a developer overrides variables. It need not exist.
+	PersonalFile string       `yaml:"personal_file,omitempty" json:"personal_file,omitempty"`
+	Environments Environments `yaml:"environments,omitempty" json:"environments,omitempty"`
 }
 
 // Check refuses settings that a project file may not have.
 func (s Settings) Check() error {
-	if s.Context != "" {
-		if err := contexts.CheckName(s.Context); err != nil {
-			return err
-		}
+	shared := Environment{Context: s.Context, Namespaces: s.Namespaces, PersonalFile: s.PersonalFile}
+	if err := shared.check(); err != nil {
+		return err
 	}
-	if len(s.Namespaces) > maxNamespaces {
-		return fmt.Errorf("a project has %d namespaces at most", maxNamespaces)
-	}
-	for _, name := range s.Namespaces {
-		if _, err := dsv.ParseNamespace(name); err != nil {
-			return fmt.Errorf("%.80q: %v", name, err)
-		}
-	}
-	isInvalid := func(r rune) bool { return r == '\\' || !unicode.IsPrint(r) }
-	isInside := filepath.IsLocal(s.EnvFile) && len(s.EnvFile) <= maxPath && !strings.ContainsFunc(s.EnvFile, isInvalid)
-	if s.EnvFile != "" && !isInside {
+	if !isInside(s.EnvFile) {
 		return errors.New("the .env file must be a path inside the project's directory, like config/.env.dsv")
 	}
-	return nil
+	return s.Environments.check()
+}
+
+// isInside reports whether a path is empty, or a plain one below the project's directory.
+func isInside(path string) bool {
+	isInvalid := func(r rune) bool { return r == '\\' || !unicode.IsPrint(r) }
+	return path == "" || filepath.IsLocal(path) && len(path) <= maxPath && !strings.ContainsFunc(path, isInvalid)
 }
 
 // File is a project file. The zero File stands for none.
@@ -135,11 +136,16 @@ const heading = "# The settings of dsvctl for this project. They take effect onc
 
 // Write saves the file.
 func (f File) Write(ctx context.Context) error {
-	text, err := yaml.Marshal(f.Settings)
-	if err != nil {
+	text := bytes.NewBufferString(heading)
+	encoder := yaml.NewEncoder(text)
+	encoder.SetIndent(2)
+	if err := errors.Join(encoder.Encode(f.Settings), encoder.Close()); err != nil {
 		return err
 	}
-	return write(ctx, f.Path, append([]byte(heading), text...), 0o644)
+	if text.Len() > maxSize {
+		return fmt.Errorf("%s would be larger than the %d KiB that a project file may have", f.Path, maxSize>>10)
+	}
+	return write(ctx, f.Path, text.Bytes(), 0o644)
 }
 
 func write(ctx context.Context, path string, text []byte, mode fs.FileMode) error {
@@ -151,12 +157,23 @@ func write(ctx context.Context, path string, text []byte, mode fs.FileMode) erro
 }
 
 // EnvPath returns the path of the project's .env file, or "" if it has none. No link may lead out of the project.
-func (f File) EnvPath() (string, error) {
-	if f.EnvFile == "" {
+func (f File) EnvPath() (string, error) { return f.pathOf(f.EnvFile) }
+
+// PersonalPath is like EnvPath for the personal file of an environment. It returns "" too if that file does not exist.
+func (f File) PersonalPath(e Environment) (string, error) {
+	name := cmp.Or(e.PersonalFile, f.PersonalFile)
+	if _, err := os.Lstat(filepath.Join(filepath.Dir(f.Path), name)); errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return f.pathOf(name)
+}
+
+func (f File) pathOf(name string) (string, error) {
+	if name == "" {
 		return "", nil
 	}
 	dir := filepath.Dir(f.Path)
-	path := filepath.Join(dir, f.EnvFile)
+	path := filepath.Join(dir, name)
 	target, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return "", fmt.Errorf("the .env file of %s cannot be read: %w", f.Path, err)

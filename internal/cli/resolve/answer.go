@@ -38,7 +38,9 @@ func (s *Scope) FetchAnswer(ctx context.Context, c *client.Client, note output.N
 	a := Answer{Homes: map[string]string{}, Values: map[string][]byte{}, absent: s.absent}
 	if s.Generated {
 		for _, r := range refs {
-			a.Names = append(a.Names, r.Key.String())
+			if s.overlayAt(r.Line) == nil {
+				a.Names = append(a.Names, r.Key.String())
+			}
 		}
 	}
 	if err != nil {

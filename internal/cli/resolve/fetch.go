@@ -28,6 +28,9 @@ func (s *Scope) Fetch(
 	if err := s.findLayers(ctx, c, note, refs); err != nil {
 		return dsv.Env{}, err
 	}
+	if err := s.findRotated(ctx, c, note, refs); err != nil {
+		return dsv.Env{}, err
+	}
 	refs = lists.Map(refs, s.withLayer)
 	q.Text, q.At, q.Consistency, q.Update = dotenv.ReferencesOnly(refs), s.At, s.Consistency, s.Update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
@@ -66,7 +69,7 @@ func (s *Scope) Fetch(
 			if answer.Gone != "" {
 				why = " (it " + answer.Gone.Phrase(answer.MovedTo) + ")"
 			}
-			note("note: line %d: %s does not exist in %s%s, so its default counts", r.Line, r.ValueID(), ns, why)
+			note("note: %s: %s does not exist in %s%s, so its default counts", s.describeLine(r.Line), r.ValueID(), ns, why)
 		}
 	}
 	if len(got.Faults) > 0 {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
@@ -22,6 +21,8 @@ type File struct {
 	Original []byte // the text that was read
 	Parsed   *dotenv.File
 	Only     []string // the names to pass on, or nil for all; Parsed also has the names that they refer to
+
+	Overridden []Overridden // set by Combine
 }
 
 // Parse reads the text of a .env file, or refuses it with all its faults.
@@ -35,19 +36,6 @@ func Parse(name string, text []byte, o Options) (*File, error) {
 		return nil, err
 	}
 	return &File{Scope: s, Original: text, Parsed: file}, nil
-}
-
-// Keep drops all lines but those of these names, and those that they need. A name without a value is a fault.
-func (e *File) Keep(only []string) error {
-	faults := lists.FilterMap(only, func(n string) (dsv.Fault, bool) {
-		missing := !slices.ContainsFunc(e.Parsed.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.NameOnly })
-		return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.Name + ": check how the name is written"}, missing
-	})
-	if len(faults) > 0 {
-		return dotenv.Refusal(e.Name, faults)
-	}
-	e.Parsed, e.Only = e.Parsed.Only(e.Parsed.Needs(only)), only
-	return nil
 }
 
 // Stores reports whether the file asks to store anything.

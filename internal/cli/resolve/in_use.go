@@ -27,7 +27,8 @@ func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 }
 
 // checkInUse refuses a read that lacks a secret of InUse because that secret was moved, purged or destroyed.
-// Nobody notices when a watcher falls through to an earlier layer or a default, so only a delete may cause that.
+// Nobody notices when a watcher falls through to an earlier layer or a default, so only a delete, or a move into that
+// layer, may cause that.
 // In a generated template, a secret of the first layer has nothing to fall through to, so a purge or a destroy
 // removes it as a delete does.
 func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.Ref) error {
@@ -39,6 +40,9 @@ func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.
 		}
 		for i, state := range states {
 			path := dsv.Path{NS: ns, Key: keys[i]}
+			if (Override{path, state.Gone, state.MovedTo}).isMovedTo(s.keyLayers[path.Key]) {
+				continue
+			}
 			if fault, found := s.faultOfLost(path, state); found {
 				faults = append(faults, fault)
 			}

@@ -14,19 +14,26 @@ type Override struct {
 	MovedTo string
 }
 
+// isMovedTo reports whether the override was moved into a layer under its key, so that its value still counts.
+func (o Override) isMovedTo(layer dsv.Namespace) bool {
+	return o.Gone == dsv.GoneMoved && o.MovedTo == dsv.Path{NS: layer, Key: o.Path.Key}.String()
+}
+
 // CheckFallThrough decides whether the value of an earlier layer may be used although later layers once had overrides.
-// Only a delete shows that this is intended. So it prints a note after a move or a purge, and fails after a destroy.
+// Only a delete, or a move into that layer, shows that this is intended. So it prints a note after another move or a
+// purge, and fails after a destroy.
 func CheckFallThrough(note output.NoteFunc, overrides []Override, to dsv.Namespace) error {
+	const toEnd = "If that is meant, end this message with: dsvctl secret copy %[2]s:%[3]s %[1]s && dsvctl secret delete %[1]s"
 	for _, o := range overrides {
-		switch o.Gone {
-		case dsv.GoneDestroyed:
+		switch {
+		case o.Gone == dsv.GoneDestroyed:
 			return dsv.E(dsv.KindGone, dsv.CodeDestroyed, fmt.Sprintf(
 				"the value of %s was destroyed. Give it a new one, or purge it so that the value of %s counts. "+
 					"Under a lock, give it any value and delete it", o.Path, to))
-		case dsv.GoneMoved:
-			note("WARNING: %s %s, so the value of %s counts", o.Path, o.Gone.Phrase(o.MovedTo), to)
-		case dsv.GonePurged:
-			note("note: %s was purged, so the value of %s counts", o.Path, to)
+		case o.Gone == dsv.GoneMoved && !o.isMovedTo(to):
+			note("WARNING: %[1]s %[4]s, so the value of %[2]s counts\n"+toEnd, o.Path, to, o.Path.Key, o.Gone.Phrase(o.MovedTo))
+		case o.Gone == dsv.GonePurged:
+			note("note: %[1]s was purged, so the value of %[2]s counts\n"+toEnd, o.Path, to, o.Path.Key)
 		}
 	}
 	return nil

@@ -3,17 +3,12 @@
 package resolve
 
 import (
-	"cmp"
-	"context"
 	"iter"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -24,6 +19,8 @@ type Options struct {
 	At          time.Time                     // zero for now
 	Consistency dsv.Consistency
 	Update      bool // an enc() may give a secret a new version
+
+	KeepsRotation bool // At does not apply to secrets that dsvctl rotate renews
 }
 
 // Scope says where and when the references of a template are looked up, and holds what was found.
@@ -36,8 +33,13 @@ type Scope struct {
 	InUse     Sources          // of the values that a watcher has passed on; see checkInUse
 	Unchanged map[dsv.Key]bool // the keys whose enc() will not be written, and so overrides no layer
 
-	keyLayers map[dsv.Key]dsv.Namespace // of the keys that come from a fallback
-	known     map[string]dsv.Secret     // values that were read or are to be stored; see dotenv.Lookup
+	// Unused has the layers that the last read has found never to have had a secret.
+	Unused []dsv.Namespace
+
+	overlays  []overlay                  // see [File.Combine]
+	rotated   map[relativeVersion]uint64 // see findRotated
+	keyLayers map[dsv.Key]dsv.Namespace  // of the keys that come from a fallback
+	known     map[string]dsv.Secret      // values that were read or are to be stored; see dotenv.Lookup
 
 	absent    []string            // as in Answer
 	previewed map[dsv.Key]*uint64 // the versions that [File.Preview] has seen
@@ -50,81 +52,6 @@ func NewScope(name string, refs []dotenv.Ref, o Options) (s Scope, err error) {
 		s.NS, err = o.Namespace()
 	}
 	return s, err
-}
-
-// layers returns the namespaces of references that name none. Later ones win.
-func (s *Scope) layers() []dsv.Namespace { return append(slices.Clip(s.Fallbacks), s.NS) }
-
-// findLayers finds the last layer that has each key.
-// Only a secret that does not exist falls through to an earlier layer: one that may not be read, for example, is a fault.
-func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
-	if len(s.Fallbacks) == 0 {
-		return nil
-	}
-	s.keyLayers = map[dsv.Key]dsv.Namespace{}
-	stored := lists.Set(lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
-	sought := lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) {
-		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
-		return r.Key, r.NS.IsZero() && r.Kind == dotenv.Secret && !getsValue
-	})
-	overrides := map[dsv.Key][]Override{}
-	var refusal error // It is returned only at the end, so that absent is complete.
-	for _, ns := range slices.Backward(s.layers()) {
-		if len(sought) == 0 {
-			break
-		}
-		states, err := s.statesIn(ctx, c, ns, sought)
-		if err != nil {
-			return err
-		}
-		var missing []dsv.Key
-		for i, key := range sought {
-			if states[i].State != dsv.RefFound {
-				s.absent = append(s.absent, dotenv.Ref{Kind: dotenv.Secret, Key: key}.In(ns, s.At).ID())
-			}
-			if dsv.Code(states[i].State) == dsv.CodeNotFound {
-				missing = append(missing, key)
-				o := Override{dsv.Path{NS: ns, Key: key}, states[i].Gone, states[i].MovedTo}
-				overrides[key] = slices.Compact(append(overrides[key], o))
-			} else if ns != s.NS {
-				if err := CheckFallThrough(note, overrides[key], ns); err != nil {
-					refusal = err
-				}
-				delete(overrides, key)
-				s.keyLayers[key] = ns
-			}
-		}
-		if len(missing) == len(sought) && !s.Generated && len(stored) == 0 { // It may be misspelt.
-			note("note: no secret of %s comes from %s", s.Name, ns)
-		}
-		sought = missing
-	}
-	return refusal
-}
-
-// statesIn returns the state of each key in a namespace. It reads no value.
-func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) ([]dsv.Reference, error) {
-	refs := make([]dotenv.Ref, len(keys))
-	for i, key := range keys {
-		refs[i] = dotenv.Ref{Kind: dotenv.Secret, Line: i + 1, Key: key}
-	}
-	q := dsv.EnvRequest{Text: dotenv.ReferencesOnly(refs), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
-	got, err := c.Env(ctx, ns, q, nil)
-	if err == nil && len(got.References) != len(keys) {
-		return nil, ErrOtherFile
-	}
-	return got.References, err
-}
-
-// LayerOf returns the layer from which the last read has taken a key.
-func (s *Scope) LayerOf(key dsv.Key) dsv.Namespace { return cmp.Or(s.keyLayers[key], s.NS) }
-
-// withLayer returns r with the namespace of the fallback layer that its secret comes from, if it comes from one.
-func (s *Scope) withLayer(r dotenv.Ref) dotenv.Ref {
-	if r.NS.IsZero() && r.Kind == dotenv.Secret {
-		r.NS = s.keyLayers[r.Key]
-	}
-	return r
 }
 
 // Lookup finds the value of a reference.
@@ -185,8 +112,20 @@ func (s *Scope) lacksField(r dotenv.Ref) bool {
 	return read && !found
 }
 
-// Refuse returns the error for the faults of the template.
+// Refuse returns the error for the faults of the template. If it has none, but a file that overrides it does, the error
+// is that of the first such file.
 func (s *Scope) Refuse(faults []dsv.Fault) error {
+	if len(faults) > 0 && len(s.overlays) > 0 {
+		first := slices.MinFunc(faults, func(a, b dsv.Fault) int { return a.Line - b.Line })
+		o := s.overlayAt(first.Line)
+		faults = slices.DeleteFunc(slices.Clone(faults), func(f dsv.Fault) bool { return s.overlayAt(f.Line) != o })
+		if o != nil {
+			for i := range faults {
+				faults[i].Line -= o.offset
+			}
+			return dotenv.Refusal(o.name, faults)
+		}
+	}
 	for i := range faults {
 		if s.Generated {
 			faults[i].Line = 0 // The user has never seen the generated template.

@@ -59,13 +59,14 @@ func withoutDSVVariables(env []string) []string {
 
 func isDSVVariable(variable string) bool {
 	name, _, _ := strings.Cut(foldName(variable), "=")
-	return strings.HasPrefix(name, "DSV_") && name != contextVariable && name != fingerprintVariable
+	return strings.HasPrefix(name, "DSV_") && !slices.Contains([]string{contextVariable, environmentVariable, fingerprintVariable}, name)
 }
 
 // Programs inherit only these variables of dsvctl, which hold no credential.
-// They make a nested dsvctl use the same cluster, and stay in end-to-end mode.
+// They make a nested dsvctl use the same cluster and environment, and stay in end-to-end mode.
 const (
 	contextVariable     = "DSV_CONTEXT"
+	environmentVariable = "DSV_ENVIRONMENT"
 	fingerprintVariable = "DSV_FINGERPRINT"
 )
 
@@ -75,12 +76,15 @@ func PassContext(name, fingerprint string) {
 	setOrUnset(fingerprintVariable, fingerprint)
 }
 
+// PassEnvironment is like PassContext for DSV_ENVIRONMENT.
+func PassEnvironment(name string) { setOrUnset(environmentVariable, name) }
+
 func setOrUnset(variable, value string) {
 	if value == "" {
 		_ = os.Unsetenv(variable)
 		return
 	}
-	_ = os.Setenv(variable, value) // Neither has a NUL.
+	_ = os.Setenv(variable, value) // None has a NUL.
 }
 
 // inherited looks a variable up as the program would inherit it.
@@ -92,7 +96,7 @@ func inherited(name string) (string, bool) {
 // Faults lists what run refuses in a file, whatever its secrets are.
 func Faults(e *resolve.File, allow []string) []dsv.Fault {
 	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
-	faults := append(loaderFaults(e, allow), e.Parsed.WithVariables(anyValue, inherited).UnexpandedFaults()...)
+	faults := append(loaderFaults(e.Parsed, e.Only, allow), e.Parsed.WithVariables(anyValue, inherited).UnexpandedFaults()...)
 	for _, r := range e.Parsed.References() {
 		if r.Kind != dotenv.Secret {
 			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
@@ -101,8 +105,8 @@ func Faults(e *resolve.File, allow []string) []dsv.Fault {
 	return faults
 }
 
-// DryRun takes all steps that precede the start of a program, but writes no file and prints no note.
-func DryRun(ctx context.Context, c *client.Client, e *resolve.File, allow []string) error {
+// DryRun takes all steps that precede the start of a program, but writes no file. Its only notes are about empty values.
+func DryRun(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) error {
 	if faults := Faults(e, allow); len(faults) > 0 {
 		return e.Refuse(faults)
 	}
@@ -110,6 +114,7 @@ func DryRun(ctx context.Context, c *client.Client, e *resolve.File, allow []stri
 	if _, err := Fetch(ctx, c, silent, e, allow); err != nil {
 		return err
 	}
+	note.Lines("WARNING", emptyValues(e))
 	s, err := BuildInputs(silent, e, "/")
 	if s.isTooLargeAfter(os.Environ()) {
 		return dsv.Invalid("", "the values are "+tooLargeDetail)
@@ -117,12 +122,26 @@ func DryRun(ctx context.Context, c *client.Client, e *resolve.File, allow []stri
 	return err
 }
 
+// emptyValues lists the empty secrets of a file that was read, and its lines without a value. A reference with a default
+// is optional, so it may be empty.
+func emptyValues(e *resolve.File) []dsv.Fault {
+	empty := lists.FilterMap(e.Parsed.References(), func(r dotenv.Ref) (dsv.Fault, bool) {
+		r.Filter = ""
+		value, found := e.Lookup(r)
+		return dsv.Fault{Line: r.Line, Name: r.String(), Detail: "is empty"}, found && value.Len() == 0 && !r.HasDefault
+	})
+	plain := e.Parsed.PlainValues()
+	return append(empty, lists.FilterMap(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
+		return dsv.Fault{Line: x.Line, Name: x.Name, Detail: "is empty"}, x.Plain && len(plain[x.Name]) == 0
+	})...)
+}
+
 // Fetch reads the secrets of e. A variable that can make programs run other code is refused, unless allow names it.
 func Fetch(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) (resolve.Answer, error) {
 	if err := check(e, allow); err != nil {
 		return resolve.Answer{}, err
 	}
-	return e.FetchAnswer(ctx, c, note, e.Parsed.References())
+	return e.FetchAnswer(ctx, c, note, e.References())
 }
 
 // Restore is like Fetch, but takes the values from an earlier answer instead of the cluster.
@@ -134,11 +153,13 @@ func Restore(e *resolve.File, allow []string, earlier resolve.Answer) error {
 }
 
 func check(e *resolve.File, allow []string) error {
-	if e.Generated && len(e.Parsed.References()) == 0 {
+	if e.Generated && len(e.Original) == 0 {
 		return &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
 	}
-	if faults := loaderFaults(e, allow); len(faults) > 0 {
-		return e.Refuse(faults)
+	for _, part := range e.Parts() {
+		if faults := loaderFaults(part.Parsed, e.Only, allow); len(faults) > 0 {
+			return part.Refuse(faults)
+		}
 	}
 	return nil
 }
@@ -148,7 +169,7 @@ func check(e *resolve.File, allow []string) error {
 func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, error) {
 	defer e.Wipe()
 	files := map[string]string{}
-	file := e.Parsed.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
 		value, ok := e.Lookup(r)
 		if !r.AsFile {
 			return value, ok
@@ -156,21 +177,32 @@ func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, err
 		path := filepath.Join(dir, fileName(r))
 		files[path] = string(value.Reveal())
 		return dsv.SecretOf([]byte(path)), ok
-	}, inherited)
-	if e.Only != nil {
-		file = file.Only(e.Only)
 	}
-	variables, faults := file.Variables()
-	if faults = slices.Concat(faults, file.UnexpandedFaults(), systemFaults(variables)); len(faults) > 0 {
-		return Inputs{}, e.Refuse(faults)
+	var variables []dotenv.Variable
+	earlier := map[string]string{} // the variables of the parts so far, including those that --only leaves out
+	for _, part := range e.Parts() {
+		file := part.Parsed.WithVariables(lookup, func(name string) (string, bool) {
+			if value, found := earlier[name]; found {
+				return value, true
+			}
+			return inherited(name)
+		})
+		own, err := variablesOf(note, part, file, e.Only)
+		if err != nil {
+			return Inputs{}, err
+		}
+		all, _ := file.Variables() // Only the faults of those that are passed on count.
+		for _, v := range all {
+			earlier[v.Name] = string(v.Value.Reveal())
+		}
+		replaced := lists.Set(lists.Map(own, func(v dotenv.Variable) string { return foldName(v.Name) }))
+		variables = slices.DeleteFunc(variables, func(v dotenv.Variable) bool { return replaced[foldName(v.Name)] })
+		variables = append(variables, own...)
 	}
-	plain, _ := dotenv.ParseDialect("json") // Like an environment, JSON expands no variables.
-	note.Lines("note", file.Ambiguous(plain))
-	note.Lines("WARNING", file.GluedReferences())
+	for _, o := range e.Overridden {
+		note("note: %s overrides %s", o.File, strings.Join(o.Names, ", "))
+	}
 	reportOverridden(note, e, variables)
-	if names := changedByNextJS(e.Name, variables); len(names) > 0 {
-		note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.Name, strings.Join(names, ", "))
-	}
 	env := slices.DeleteFunc(withoutDSVVariables(os.Environ()), func(s string) bool {
 		name, _, _ := strings.Cut(s, "=")
 		return slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return foldName(v.Name) == foldName(name) })
@@ -179,22 +211,43 @@ func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, err
 	return Inputs{env, files, secretsOf(e)}, nil
 }
 
+// variablesOf returns the variables that a part passes on. file is the part with its values.
+func variablesOf(note output.NoteFunc, part resolve.Part, file *dotenv.File, only []string) ([]dotenv.Variable, error) {
+	if only != nil {
+		file = file.Only(only)
+	}
+	variables, faults := file.Variables()
+	if faults = slices.Concat(faults, file.UnexpandedFaults(), systemFaults(variables)); len(faults) > 0 {
+		return nil, part.Refuse(faults)
+	}
+	plain, _ := dotenv.ParseDialect("json") // Like an environment, JSON expands no variables.
+	note.Lines("note", file.Ambiguous(plain))
+	note.Lines("WARNING", file.GluedReferences())
+	if names := changedByNextJS(part.Name, variables); len(names) > 0 {
+		note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", part.Name, strings.Join(names, ", "))
+	}
+	return variables, nil
+}
+
 // reportOverridden names the variables that the program would otherwise get with another value: from the environment,
 // or from a file like .env.test, which frameworks let the environment override.
 func reportOverridden(note output.NoteFunc, e *resolve.File, variables []dotenv.Variable) {
+	parts := e.Parts()
+	source := strings.Join(lists.Map(parts, func(p resolve.Part) string { return p.Name }), " or ")
 	report := func(where, advice string, get func(string) (string, bool)) {
 		names := lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) {
 			old, ok := get(v.Name)
 			return v.Name, ok && old != string(v.Value.Reveal())
 		})
 		if len(names) > 0 {
-			note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.Name, where, advice)
+			note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), source, where, advice)
 		}
 	}
 	report("the environment", "", os.LookupEnv)
 	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
 	for _, name := range others {
-		if f := resolve.Peek(name); f != nil && readByNextJS.MatchString(name) && !outfile.Same(name, e.Name) {
+		isPassed := slices.ContainsFunc(parts, func(p resolve.Part) bool { return outfile.Same(name, p.Name) })
+		if f := resolve.Peek(name); f != nil && readByNextJS.MatchString(name) && !isPassed {
 			plain := f.PlainValues()
 			report(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
 				v, ok := plain[n]

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -29,10 +28,10 @@ func isLoaderVariable(name string) bool {
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
 
-// loaderFaults returns a fault for each loader variable of e that allow does not name.
-func loaderFaults(e *resolve.File, allow []string) []dsv.Fault {
-	return lists.FilterMap(e.Parsed.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
-		refused := !x.NameOnly && isLoaderVariable(x.Name) && !slices.Contains(allow, x.Name) && (e.Only == nil || slices.Contains(e.Only, x.Name))
+// loaderFaults returns a fault for each loader variable of f that is passed on, and that allow does not name.
+func loaderFaults(f *dotenv.File, only, allow []string) []dsv.Fault {
+	return lists.FilterMap(f.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
+		refused := !x.NameOnly && isLoaderVariable(x.Name) && !slices.Contains(allow, x.Name) && (only == nil || slices.Contains(only, x.Name))
 		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name}, refused
 	})
 }

@@ -17,7 +17,7 @@ import (
 // It applies no filter, since the matcher knows the encoded forms, and leaves out defaults, which are not secret.
 func secretsOf(e *resolve.File) map[string]dsv.Secret {
 	secrets := map[string]dsv.Secret{}
-	for _, r := range e.Parsed.References() {
+	for _, r := range e.References() {
 		r.Filter = ""
 		r.Encoded = false
 		r.HasDefault = false

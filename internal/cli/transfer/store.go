@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -26,6 +27,10 @@ type Target struct {
 	Update     bool   // a secret that exists with another value gets a new version
 	Selects    bool   // the command has flags to exclude secrets, which errors suggest first
 	Note       output.NoteFunc
+
+	// These are for a copy from an environment, which has layers and may be in another cluster.
+	Source  *client.Client    // nil for Client
+	Origins map[string]string // for each name, the layer that takes the place of CopiedFrom
 }
 
 // Plan is a transfer in which the cluster has found no fault.
@@ -50,6 +55,11 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	check, err := newTargetCheck(ctx, t.Client)
 	if err != nil {
 		return nil, err
+	}
+	if t.Source != nil && t.Source != t.Client {
+		if check.source, err = protection.Fetch(ctx, t.Source); err != nil {
+			return nil, err
+		}
 	}
 	attrs, err = t.restartTTLs(ctx, attrs)
 	if err != nil {
@@ -142,7 +152,7 @@ func (t Target) pendingWriteOf(name string) (pendingWrite, error) {
 	if err != nil || t.CopiedFrom == "" {
 		return pendingWrite{to: to}, err
 	}
-	from, err := ResolveName(strings.Trim(t.CopiedFrom, "/"), name)
+	from, err := ResolveName(strings.Trim(cmp.Or(t.Origins[name], t.CopiedFrom), "/"), name)
 	return pendingWrite{from: from.NS, to: to}, err
 }
 

@@ -41,6 +41,7 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 		return err
 	}
 	a.Settings.Namespace = BareNamespace(a.Settings.Namespace) // It may come from a variable or a file.
+	trimNameLists(cmd)
 	a.meter = new(output.Meter)
 	for _, note := range flags.Warnings(cmd) {
 		a.Note("note: %s", note)

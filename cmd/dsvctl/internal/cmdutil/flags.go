@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
@@ -57,11 +58,20 @@ func RefuseFlags(cmd *cobra.Command, why string, flags ...string) error {
 	return nil
 }
 
-// TrimNames removes the blanks around the names that a flag lists, and refuses an empty name.
-func TrimNames(flag string, names []string) ([]string, error) {
-	out := lists.Map(names, strings.TrimSpace)
-	if slices.Contains(out, "") {
-		return nil, Usage(flag + " has an empty name: write " + flag + " A,B")
+// trimNameLists removes the blanks after the commas of the flags that list names, as in --only 'A, B'.
+func trimNameLists(cmd *cobra.Command) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		list, isList := f.Value.(pflag.SliceValue)
+		if isList && slices.Contains([]string{"only", "except", "allow", "revive"}, f.Name) {
+			_ = list.Replace(lists.Map(list.GetSlice(), strings.TrimSpace)) // A list of strings takes any.
+		}
+	})
+}
+
+// CheckNames refuses an empty name among those that a flag lists.
+func CheckNames(flag string, names []string) error {
+	if slices.Contains(names, "") {
+		return Usage(flag + " has an empty name: write " + flag + " A,B")
 	}
-	return out, nil
+	return nil
 }

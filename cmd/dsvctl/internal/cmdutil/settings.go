@@ -32,7 +32,7 @@ type Options struct {
 	Timeout   time.Duration  `yaml:"timeout"`
 	Login     loginOptions   `yaml:"login"`
 
-	context string // only a flag
+	context, environment string // only flags
 }
 
 // Register adds the global flags to fs.
@@ -41,6 +41,7 @@ func (f *Options) Register(fs *pflag.FlagSet) {
 	fs.StringSliceVar((*[]string)(&f.Addr), "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
 	fs.StringVar(&f.TokenFile, "token-file", "", "file with the token (DSV_TOKEN, DSV_TOKEN_FILE)")
 	fs.StringVar(&f.CA, "ca", "", "file with the CA's certificate, PEM (DSV_CA, or its text in DSV_CA_PEM)")
+	fs.StringVarP(&f.environment, "environment", "e", "", "environment of the project, like prod (DSV_ENVIRONMENT)")
 	fs.StringVarP(&f.Namespace, "namespace", "n", "", "namespace, like team-a/app (DSV_NAMESPACE)")
 	fs.StringVarP(&f.Output, "output", "o", "", "table, json or yaml")
 	fs.DurationVar(&f.Timeout, "timeout", 0, "time for one call in all, retries included (default 15s)")
@@ -48,6 +49,9 @@ func (f *Options) Register(fs *pflag.FlagSet) {
 
 // ContextFlag returns the value of --context. The field is private, so that it is no key of the configuration file.
 func (f *Options) ContextFlag() string { return f.context }
+
+// EnvironmentFlag returns the value of -e.
+func (f *Options) EnvironmentFlag() string { return f.environment }
 
 // Settings are the effective settings of a command. Flags take precedence, then the environment, the project file, and
 // the context or else the configuration file.
@@ -103,7 +107,7 @@ func (a *App) Load(cmd *cobra.Command) error {
 	if s.CA == "" && s.CAPEM == "" {
 		s.CA = cmp.Or(a.Getenv("DSV_CA"), file.CA)
 	}
-	s.Namespace = s.chooseNamespace(cmp.Or(a.Flags.Namespace, a.Getenv("DSV_NAMESPACE")), file.Namespace)
+	s.Namespace = s.chooseNamespace(a.Flags, a.Getenv("DSV_NAMESPACE"), file.Namespace)
 	s.Output = cmp.Or(a.Flags.Output, file.Output, "table")
 	if a.NamesJWT() { // The environment takes precedence over the file.
 		file.TokenFile = ""

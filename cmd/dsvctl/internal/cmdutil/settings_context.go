@@ -21,14 +21,19 @@ import (
 func loadContext(a *App, file Options) Options {
 	s := &a.Settings
 	projectErr := s.findProject(a.Getenv)
+	environmentErr := s.chooseEnvironment(a.Flags, a.Getenv("DSV_ENVIRONMENT"))
 	var contextErr error
-	request := contexts.Request{Addr: a.Flags.Addr, Flag: a.Flags.context, Project: s.Project.Context}
+	request := contexts.Request{Addr: a.Flags.Addr, Flag: a.Flags.context, Project: s.ProjectContext()}
+	if a.Flags.environment != "" {
+		request.Environment = s.selected.Context
+	}
 	s.Context, contextErr = contexts.For(a.Getenv).Choose(request)
 	a.Getenv = s.Context.Env(a.Getenv)
 	s.CheckContext = sync.OnceValue(func() error {
 		noteIgnoredSettings(a)
-		run.PassContext(contexts.For(a.Getenv).ChildContext(s.Context, s.Project.Context), a.Getenv("DSV_FINGERPRINT"))
-		return cmp.Or(projectErr, contextErr)
+		run.PassContext(contexts.For(a.Getenv).ChildContext(s.Context, s.ProjectContext()), a.Getenv("DSV_FINGERPRINT"))
+		run.PassEnvironment(s.childEnvironment())
+		return cmp.Or(projectErr, environmentErr, contextErr)
 	})
 
 	if c := s.Context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
@@ -65,9 +70,7 @@ func noteIgnoredSettings(a *App) {
 	if a.Settings.Context.Note != "" {
 		a.Note("note: %s", a.Settings.Context.Note)
 	}
-	if len(a.Settings.Project.Namespaces) > 0 && a.Flags.Namespace == "" && a.Getenv("DSV_NAMESPACE") != "" {
-		a.Note("note: DSV_NAMESPACE overrides the namespaces of %s: unset it to use those", a.Settings.Project.Path)
-	}
+	noteOverriddenEnvironment(a)
 }
 
 // explainOverriddenToken adds a hint to the error for an unusable token, if a variable has overridden the context's own
@@ -93,9 +96,22 @@ func explainOverriddenToken(a *App, err error) error {
 // ContextClient returns a client of the cluster of another context. The credentials in flags and variables belong to
 // the cluster in use, so this client gets only tokenFile, the context's own token, or its saved login.
 func (a *App) ContextClient(name, tokenFile string) (*client.Client, error) {
+	other, err := a.inContext(name, tokenFile, "give --source-token-file, or ")
+	if err != nil {
+		return nil, err
+	}
+	return other.Client()
+}
+
+// inContext returns a copy of the app with the settings for ContextClient. The name "" stands for the current context.
+// otherAdvice begins the advice for a context that has no credential.
+func (a *App) inContext(name, tokenFile, otherAdvice string) (*App, error) {
 	all, err := contexts.For(a.Getenv).Load()
 	if err != nil {
 		return nil, err
+	}
+	if name = cmp.Or(name, all.Current); name == "" {
+		return nil, Usage("no context is current: choose one with dsvctl context use")
 	}
 	named, err := all.Get(name)
 	if err != nil {
@@ -109,9 +125,9 @@ func (a *App) ContextClient(name, tokenFile string) (*client.Client, error) {
 		saved := other.SavedLogins()
 		login, found := saved.Load()
 		if !found {
-			return nil, Usage("the context " + name + " has no token: give --source-token-file, or run dsvctl login --context " + name)
+			return nil, Usage("the context " + name + " has no token: " + otherAdvice + "run dsvctl login --context " + name)
 		}
 		other.Settings.AutoLogin = saved.AutoLogin(login)
 	}
-	return other.Client()
+	return &other, nil
 }

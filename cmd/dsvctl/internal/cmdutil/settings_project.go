@@ -5,10 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/project"
 )
 
@@ -19,7 +16,15 @@ const withheldNamespace = "the project's namespace"
 // projectSettings are what the project files around the working directory mean for a command.
 type projectSettings struct {
 	Project project.File // the nearest accepted one
-	Layers  []string     // its namespaces, if the command's namespace is the last of them
+	Layers  []string     // those of the environment in effect; the command's namespace is the last of them
+
+	// Environment is the name of the environment in effect. It is "" if the layers have no name, or if -n or
+	// DSV_NAMESPACE has replaced them.
+	Environment string
+
+	selected project.Environment // that of -e or DSV_ENVIRONMENT, or else the default
+	isChosen bool                // -e or DSV_ENVIRONMENT has named it
+	unknown  error               // says that the project does not have the one that was named
 
 	trust      project.Trust
 	workDir    string
@@ -39,29 +44,15 @@ func (p *projectSettings) findProject(getenv func(string) string) (err error) {
 	return err
 }
 
-// chooseNamespace returns the command's namespace. given is that of a flag or a variable, and usual that of the
-// context or of config.yaml.
-func (p *projectSettings) chooseNamespace(given, usual string) string {
-	p.explicit = given != ""
-	names := p.Project.Namespaces
-	switch {
-	case p.explicit:
-		return given
-	case p.unaccepted != "" && (len(names) > 0 || usual != ""):
-		return withheldNamespace
-	case len(names) == 0:
-		return usual
-	}
-	p.Layers = names
-	return names[len(names)-1]
-}
-
 // CheckNamespace returns an error that explains why, if ns is the withheld namespace.
 func (p *projectSettings) CheckNamespace(ns string) error {
 	if ns != withheldNamespace {
 		return nil
 	}
-	if len(p.Project.Namespaces) == 0 {
+	if p.unknown != nil {
+		return p.unknown
+	}
+	if len(p.selected.Namespaces) == 0 {
 		return p.refuseToInherit("your default namespace")
 	}
 	return p.refuseToInherit("the namespaces of " + p.Project.Path)
@@ -105,22 +96,13 @@ func (p *projectSettings) TemplateOf(list []string) (string, error) {
 	return name, err
 }
 
-// LayersBelow returns the namespaces that ns overrides in the project. There are none under -n or DSV_NAMESPACE.
-func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
-	below := p.Layers[:max(slices.Index(p.Layers, ns), 0)]
-	return lists.FilterMap(below, func(name string) (dsv.Namespace, bool) {
-		layer, err := dsv.ParseNamespace(name)
-		return layer, err == nil
-	})
-}
-
-// hintOfLayers says where else the project may have a secret that is not found, or returns "".
-func (p *projectSettings) hintOfLayers(e *dsv.Error) string {
-	ns, key, isSecret := strings.Cut(e.Path, ":")
-	below := p.LayersBelow(ns)
-	if !isSecret || e.Code != dsv.CodeNotFound || len(below) == 0 {
-		return ""
+// PersonalFile returns the path of the file in which the developer overrides variables, or "" if there is none.
+func (p *projectSettings) PersonalFile() (string, error) {
+	switch {
+	case p.unaccepted != "": // This directory belongs to another project.
+		return "", nil
+	case p.Layers == nil:
+		return p.Project.PersonalPath(project.Environment{})
 	}
-	names := lists.Map(below, func(layer dsv.Namespace) string { return layer.String() + ":" + key })
-	return "this looked only in " + ns + "; if the project takes it from a lower layer, name it " + strings.Join(names, " or ")
+	return p.Project.PersonalPath(p.selected)
 }

@@ -25,6 +25,9 @@ var synonyms = map[string]string{
 	"exec": "run", "decrypt": "render", "kv": "secret", "delete": "revoke", "rm": "revoke",
 }
 
+// maxSuggestions is the number of matches beyond which only the command for secrets is suggested.
+const maxSuggestions = 2
+
 // OnlySubcommands refuses an argument that is no subcommand of cmd, and suggests those that may be meant.
 func OnlySubcommands(cmd *cobra.Command, list []string) error {
 	if len(list) == 0 {
@@ -46,6 +49,10 @@ func OnlySubcommands(cmd *cobra.Command, list []string) error {
 	}
 	if meant == nil {
 		meant = similar
+	}
+	const everyday = "dsvctl secret "
+	if i := slices.IndexFunc(meant, func(path string) bool { return strings.HasPrefix(path, everyday) }); i >= 0 && len(meant) > maxSuggestions {
+		return Usage("there is no " + cmd.CommandPath() + " " + word + ": did you mean " + meant[i] + "? dsvctl help --all lists the other commands")
 	}
 	advice := "see " + cmd.CommandPath() + " --help"
 	if meant != nil {

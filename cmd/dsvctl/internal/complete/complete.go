@@ -145,7 +145,15 @@ func Keys(a *cmdutil.App) cobra.CompletionFunc {
 		return fromCluster(a, cmd, func(ctx context.Context, c *client.Client) []string {
 			colon := strings.IndexByte(start, ':') + 1
 			o := dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete", Consistency: dsv.Local}
-			names, _ := lookup.Names(ctx, a, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), cmdutil.BareNamespace(a.Settings.Namespace)), false, o)
+			namespaces := []string{cmp.Or(strings.TrimSuffix(start[:colon], ":"), cmdutil.BareNamespace(a.Settings.Namespace))}
+			if colon == 0 && a.Settings.Environment != "" && cmd.Name() == "get" {
+				namespaces = a.Settings.Layers
+			}
+			var names []dsv.Name
+			for _, ns := range namespaces {
+				listed, _ := lookup.Names(ctx, a, c, ns, false, o)
+				names = append(names, listed...)
+			}
 			return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
 		})
 	}
@@ -156,5 +164,14 @@ func Contexts(a *cmdutil.App) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		s, _ := contexts.For(a.Getenv).Load() // A faulty file offers no names.
 		return s.Names(), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// Environments completes the name of an environment of the project.
+func Environments(a *cmdutil.App) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
+		a.Stderr = io.Discard
+		_ = a.Load(cmd) // Faulty settings offer no names.
+		return Matching(a.Settings.Project.Environments.Names(), start), cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -223,7 +223,7 @@ func overrideOf(a *cmdutil.App, current string) string {
 	switch {
 	case a.Getenv("DSV_ADDR") != "":
 		return "DSV_ADDR"
-	case cmp.Or(a.Getenv("DSV_CONTEXT"), a.Settings.Project.Context, current) == current:
+	case cmp.Or(a.Getenv("DSV_CONTEXT"), a.Settings.ProjectContext(), current) == current:
 		return ""
 	case a.Getenv("DSV_CONTEXT") != "":
 		return "DSV_CONTEXT"

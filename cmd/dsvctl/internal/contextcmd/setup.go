@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,29 +26,35 @@ const usualEnvFile = ".env.dsv"
 
 // setupRun is one run of dsvctl setup.
 type setupRun struct {
-	app         *cmdutil.App
-	envFile     string
-	yes, forget bool
+	app                   *cmdutil.App
+	envFile, personalFile string
+	yes, forget           bool
 }
 
 // NewSetup returns the command dsvctl setup.
 func NewSetup(a *cmdutil.App) *cobra.Command {
 	s := &setupRun{app: a}
 	cmd := &cobra.Command{
-		Use: "setup", Short: "Write or accept a project's context, namespaces and .env file", Args: cmdutil.Args(0, 0),
-		Long: `Save --context, --namespace and --env-file in the project file .dsv.yaml, which
-you can commit. Commands in this directory and below it then need none of these
-flags. A new file takes the context and namespace in use, and .env.dsv if that
-exists.
+		Use: "setup", Short: "Write or accept a project's environments and .env file", Args: cmdutil.Args(0, 0),
+		Long: `Save settings in the project file .dsv.yaml, which you can commit. Commands in
+this directory and below it then need no flag but -e.
+
+-e NAME -n A,B adds or changes an environment. Each of its secrets comes from
+the last namespace that has it, and writes go to the last one. The first
+environment is the default. With -e, --context and --personal-file are for that
+environment alone, and otherwise for all. A new file takes the context in use,
+and .env.dsv if that exists.
 
 Without these flags, show the nearest project file and ask whether you accept
 it. Until you do, a file from somebody else has no effect, and commands below it
 need -n or NS:KEY. After a change of its settings, you must accept it again.`,
-		Example: `  dsvctl setup --context dev -n shop/base,shop/dev --env-file .env.dsv
-  dsvctl run -- npm start`,
+		Example: `  dsvctl setup -e dev -n shop/base,shop/dev --personal-file .env.personal
+  dsvctl setup -e prod -n shop/base,shop/prod --context prod
+  dsvctl run -e prod -- npm start`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context()) },
 	}
 	cmd.Flags().StringVar(&s.envFile, "env-file", "", "the template that dsvctl run and dsvctl env take")
+	cmd.Flags().StringVar(&s.personalFile, "personal-file", "", "a .env file outside of git, in which a developer overrides variables for dsvctl run")
 	cmd.Flags().BoolVar(&s.yes, "yes", false, "accept the project file without a question")
 	cmd.Flags().BoolVar(&s.forget, "forget", false, "make commands ignore the project file")
 	return cmd
@@ -62,7 +69,7 @@ func (s *setupRun) run(ctx context.Context) error {
 		return err
 	}
 	nearest := cmp.Or(project.FindFiles(dir)...)
-	hasSettings := cmp.Or(s.app.Flags.ContextFlag(), s.app.Flags.Namespace, s.envFile) != ""
+	hasSettings := cmp.Or(s.app.Flags.ContextFlag(), s.app.Flags.EnvironmentFlag(), s.app.Flags.Namespace, s.envFile, s.personalFile) != ""
 	trust := project.TrustOf(s.app.Getenv)
 	var f project.File
 	switch {
@@ -88,6 +95,9 @@ func (s *setupRun) run(ctx context.Context) error {
 	if err := trust.Accept(ctx, f); err != nil {
 		return err
 	}
+	if s.personalFile != "" {
+		s.app.Note("note: keep %s out of git: add it to .gitignore", s.personalFile)
+	}
 	return s.app.Print(f, func(w io.Writer) { s.rows(w, f) })
 }
 
@@ -101,14 +111,16 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err != nil {
 		return f, err
 	}
-	f.Context = cmp.Or(s.app.Flags.ContextFlag(), f.Context)
-	if s.app.Flags.Namespace != "" {
-		f.Namespaces = s.app.Settings.Namespaces()
+	s.personalFile = relativeTo(dir, s.personalFile)
+	f.EnvFile = cmp.Or(relativeTo(dir, s.envFile), f.EnvFile)
+	if name := s.app.Flags.EnvironmentFlag(); name != "" {
+		err = s.setEnvironment(&f.Settings, name)
+	} else {
+		err = s.setShared(&f.Settings)
 	}
-	if inside, err := filepath.Rel(dir, s.envFile); err == nil { // The flag has an absolute path.
-		s.envFile = inside
+	if err != nil {
+		return f, err
 	}
-	f.EnvFile = cmp.Or(filepath.ToSlash(s.envFile), f.EnvFile)
 	if err := f.Check(); err != nil {
 		return f, err
 	}
@@ -120,7 +132,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 		return f, cmdutil.Usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
 	if s.app.Flags.ContextFlag() != "" {
-		if _, err := contexts.For(s.app.Getenv).Choose(contexts.Request{Flag: f.Context}); err != nil {
+		if _, err := contexts.For(s.app.Getenv).Choose(contexts.Request{Flag: s.app.Flags.ContextFlag()}); err != nil {
 			return f, err
 		}
 	}
@@ -132,17 +144,68 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	return f, f.Write(ctx)
 }
 
+// relativeTo returns the path of a flag as a project file in dir has it.
+func relativeTo(dir, path string) string {
+	if inside, err := filepath.Rel(dir, path); err == nil { // The flag has an absolute path.
+		path = inside
+	}
+	return filepath.ToSlash(path)
+}
+
+// setShared saves the flags for the whole project.
+func (s *setupRun) setShared(settings *project.Settings) error {
+	settings.Context = cmp.Or(s.app.Flags.ContextFlag(), settings.Context)
+	settings.PersonalFile = cmp.Or(s.personalFile, settings.PersonalFile)
+	switch {
+	case s.app.Flags.Namespace == "":
+	case len(settings.Namespaces) == 0 && len(settings.Environments) > 0:
+		return cmdutil.Usage("say with -e which environment gets these namespaces: a new one, or one of " + strings.Join(settings.Environments.Names(), ", "))
+	default:
+		settings.Namespaces = s.app.Settings.Namespaces()
+	}
+	return nil
+}
+
+// setEnvironment saves the flags for one environment. The namespaces that a file has without a name stay its default,
+// until a new environment takes them over.
+func (s *setupRun) setEnvironment(settings *project.Settings, name string) error {
+	e, exists := settings.Environments.Get(name)
+	e.Name = name
+	e.Context = cmp.Or(s.app.Flags.ContextFlag(), e.Context)
+	e.PersonalFile = cmp.Or(s.personalFile, e.PersonalFile)
+	if s.app.Flags.Namespace != "" {
+		e.Namespaces = s.app.Settings.Namespaces()
+	}
+	switch {
+	case len(e.Namespaces) == 0:
+		return cmdutil.Usage("a new environment needs its namespaces: give -n, like -n shop/base,shop/" + name)
+	case !exists && slices.Equal(e.Namespaces, settings.Namespaces):
+		settings.Namespaces = nil
+		settings.Environments = slices.Insert(settings.Environments, 0, e)
+	default:
+		settings.Environments = settings.Environments.With(e)
+	}
+	return nil
+}
+
 // inUse returns the settings with which a new project file begins.
-func (s *setupRun) inUse() (project.Settings, error) {
-	settings := project.Settings{Context: s.app.Settings.Context.Name, Namespaces: s.app.Settings.Namespaces()}
+func (s *setupRun) inUse() (settings project.Settings, _ error) {
+	if _, err := os.Stat(usualEnvFile); err == nil {
+		settings.EnvFile = usualEnvFile
+	}
+	if s.app.Flags.EnvironmentFlag() != "" { // The environment is new, and --context is its own.
+		request := contexts.Request{Project: s.app.Settings.Project.Context}
+		usual, err := contexts.For(s.app.Getenv).Choose(request)
+		settings.Context = usual.Name
+		return settings, err
+	}
+	settings.Context = s.app.Settings.Context.Name
+	settings.Namespaces = s.app.Settings.Namespaces()
 	if err := s.app.Settings.CheckContext(); err != nil {
 		return settings, err
 	}
 	if s.app.Settings.Namespace == "" {
-		return settings, cmdutil.Usage("no namespace: give -n, like -n shop/dev")
-	}
-	if _, err := os.Stat(usualEnvFile); err == nil {
-		settings.EnvFile = usualEnvFile
+		return settings, cmdutil.Usage("no namespace: name an environment, like -e dev -n shop/dev")
 	}
 	return settings, s.app.Settings.CheckNamespace(s.app.Settings.Namespace)
 }
@@ -157,19 +220,41 @@ func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if !terminal.Is(s.app.Stdin) {
 		return cmdutil.Usage("to accept these settings, give --yes")
 	}
-	return prompt.Accept(ctx, s.app, "Programs that you start here with dsvctl run will get secrets of this cluster.")
+	return prompt.Accept(ctx, s.app, "Programs that you start here with dsvctl run will get these secrets.")
 }
 
+// rows shows every setting, since accepting a file covers all of them.
 func (s *setupRun) rows(w io.Writer, f project.File) {
-	cluster := "the one in use"
-	if f.Context != "" {
-		cluster = f.Context + ", which you do not have yet: see dsvctl context add"
-	}
-	if known, err := contexts.For(s.app.Getenv).Load(); err == nil && known.Contexts[f.Context].Addr != nil {
-		cluster = f.Context + " (" + cmdutil.ShortAddrs(known.Contexts[f.Context].Addr) + ")"
-	}
 	output.Row(w, "project", f.Path)
-	output.Row(w, "context", cluster)
-	output.Row(w, "namespaces", cmp.Or(strings.Join(f.Namespaces, ", "), "the one in use"))
+	output.Row(w, "context", s.describeContext(f.Context))
+	if len(f.Namespaces) > 0 || len(f.Environments) == 0 {
+		output.Row(w, "namespaces", cmp.Or(strings.Join(f.Namespaces, ", "), "the one in use"))
+	}
+	for i, e := range f.Environments {
+		text := e.Name + ": " + strings.Join(e.Namespaces, ", ")
+		if i == 0 && len(f.Namespaces) == 0 {
+			text += " (default)"
+		}
+		output.Row(w, "environment", text)
+		if e.Context != "" {
+			output.Row(w, "", "  context "+s.describeContext(e.Context))
+		}
+		if e.PersonalFile != "" {
+			output.Row(w, "", "  personal file "+e.PersonalFile)
+		}
+	}
 	output.Row(w, "env file", cmp.Or(f.EnvFile, "none: a program gets all secrets of the namespaces"))
+	if f.PersonalFile != "" {
+		output.Row(w, "personal file", f.PersonalFile)
+	}
+}
+
+func (s *setupRun) describeContext(name string) string {
+	if name == "" {
+		return "the one in use"
+	}
+	if known, err := contexts.For(s.app.Getenv).Load(); err == nil && known.Contexts[name].Addr != nil {
+		return name + " (" + cmdutil.ShortAddrs(known.Contexts[name].Addr) + ")"
+	}
+	return name + ", which you do not have yet: see dsvctl context add, or set DSV_CONTEXT to your name for it"
 }

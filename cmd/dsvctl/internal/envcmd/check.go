@@ -2,6 +2,7 @@ package envcmd
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"slices"
 	"strconv"
@@ -13,7 +14,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -33,17 +36,14 @@ each enc() must be new. Warn of what dsvctl run would refuse: NODE_OPTIONS and
 the like without --allow, an unset ${VARIABLE}, or an enc().
 
 --strict turns these warnings into errors. It also reads the values, to check
-their fields, their sizes, and whether they fit beside the text around them.` + projectHelp + layersHelp + `
+their fields, their sizes, and whether they fit beside the text around them. It
+warns of empty values, and fails if a layer has never had a secret.` + projectHelp + layersHelp + `
 
-Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
-access is denied; 5 a secret exists already.`,
-		Example: "  dsvctl env check\n  dsvctl env check -n team-a/app .env.dsv --strict",
+Exit codes: 0 all resolve; 1 the file has an error; 3 a secret or layer is
+missing; 4 access is denied; 5 a secret exists already.`,
+		Example: "  dsvctl env check -e prod --strict\n  dsvctl env check -n team-a/app .env.dsv",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		name, err := a.Settings.TemplateOf(list)
-		if err != nil {
-			return err
-		}
-		e, err := o.ReadEnv(cmd.Context(), a, name)
+		e, err := o.open(cmd.Context(), a, c, list)
 		if err != nil {
 			return err
 		}
@@ -51,19 +51,18 @@ access is denied; 5 a secret exists already.`,
 		if err != nil && got.References == nil {
 			return err
 		}
+		unused := e.Unused
 		if o.strict && err == nil {
-			err = secretio.WithOutcome(run.DryRun(cmd.Context(), c, e, o.allow), "dsvctl run would refuse it")
+			err = secretio.WithOutcome(run.DryRun(cmd.Context(), c, a.Note, e, o.allow), "dsvctl run would refuse it")
 		} else {
 			a.NoteLines("WARNING: dsvctl run would refuse", run.Faults(e, o.allow))
 			warnOfUncheckedLines(a, e.Parsed)
 		}
 		a.NoteLines("WARNING", e.Parsed.GluedReferences())
-		printErr := a.Print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
-			output.Row(out, "LINE", "REFERENCE", "STATE", "VERSION")
-			for _, r := range got.References {
-				output.Row(out, strconv.Itoa(r.Line), r.Reference, r.State, cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-"))
-			}
-		})
+		if o.strict && err == nil && len(unused) > 0 {
+			err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the layer "+unused[0].String()+" has never had a secret: correct its name, or store one there")
+		}
+		printErr := printReferences(a, e, got.References)
 		return cmp.Or(printErr, secretio.WithOutcome(err, "the template cannot be filled in"))
 	})
 	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail for all that dsvctl run would refuse")
@@ -71,6 +70,54 @@ access is denied; 5 a secret exists already.`,
 	o.TakesLayers(a, cmd)
 	o.AllowEmptyFlag(cmd)
 	return cmd
+}
+
+// open returns the file to check. In a named environment without a template, that has all secrets, as for dsvctl run.
+func (o *checkOptions) open(ctx context.Context, a *cmdutil.App, c *client.Client, list []string) (*resolve.File, error) {
+	if len(list) == 0 && a.Settings.Environment != "" && a.Settings.Project.EnvFile == "" {
+		e, err := o.NamespaceFile(ctx, a, c)
+		if err == nil && len(e.References()) == 0 {
+			err = o.NothingIn(a.Settings.Namespace)
+		}
+		return e, err
+	}
+	name, err := a.Settings.TemplateOf(list)
+	if err != nil {
+		return nil, err
+	}
+	return o.ReadEnv(ctx, a, name)
+}
+
+// printReferences shows the answer for each reference of e, and with several layers the one that has its secret.
+func printReferences(a *cmdutil.App, e *resolve.File, answers []dsv.Reference) error {
+	type row struct {
+		dsv.Reference
+		Layer string `json:"layer,omitempty"`
+	}
+	refs := e.References()
+	rows := []row{}
+	for i, answer := range answers {
+		r := row{Reference: answer}
+		isMissing := dsv.Code(answer.State) == dsv.CodeNotFound || answer.State == dsv.RefDefault
+		if len(e.Fallbacks) > 0 && refs[i].NS.IsZero() && !isMissing {
+			r.Layer = e.LayerOf(refs[i].Key).String()
+		}
+		rows = append(rows, r)
+	}
+	secretio.NotePersonal(a, lists.Map(e.Parsed.Assignments(), func(x dotenv.Assignment) string { return x.Name })...)
+	return a.Print(map[string]any{"references": rows}, func(out io.Writer) {
+		line := func(layer string, cells ...string) {
+			if len(e.Fallbacks) > 0 {
+				cells = append(cells, layer)
+			}
+			output.Row(out, cells...)
+		}
+		line("LAYER", "LINE", "REFERENCE", "STATE", "VERSION")
+		for i, r := range rows {
+			version := cmp.Or(strings.TrimLeft(strconv.FormatUint(r.Version, 10), "0"), "-")
+			line(cmp.Or(r.Layer, "-"), strconv.Itoa(r.Line), refs[i].String(), r.State, version)
+		}
+	})
 }
 
 // warnOfUncheckedLines names the lines that work only with some values of their secrets.

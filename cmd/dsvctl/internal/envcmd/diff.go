@@ -1,6 +1,7 @@
 package envcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -8,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -29,16 +31,17 @@ type diffOptions struct {
 func envDiff(a *cmdutil.App) *cobra.Command {
 	var o diffOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "diff [[OLD] FILE|NS:]", Short: "Name the variables that differ; no value is shown", Args: cmdutil.Args(0, 2),
+		Use: "diff [[OLD] FILE|ENVIRONMENT|NS:]", Short: "Name the variables that differ; no value is shown", Args: cmdutil.Args(0, 2),
 		Long: `List the variables that FILE adds, changes or lacks, compared with OLD. Each
 secret() is resolved first. Without OLD, FILE is compared with the secrets of
 the namespace, or with itself at the time of --at. "removed" only means that
 FILE lacks the variable: env encrypt deletes no secret.
 
-In the place of either file, NS: with a colon stands for a whole namespace.` + projectHelp + layersHelp + `
+In the place of either file, the name of an environment of the project stands
+for its secrets, and NS: with a colon for a whole namespace.` + projectHelp + layersHelp + `
 
 Exit codes: 0 no difference; 5 some difference.`,
-		Example: "  dsvctl env diff team-a/staging: team-a/prod:\n  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
+		Example: "  dsvctl env diff prod staging\n  dsvctl env diff team-a/staging: team-a/prod:\n  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if len(list) == 0 {
 			name, err := a.Settings.TemplateOf(list)
@@ -51,12 +54,8 @@ Exit codes: 0 no difference; 5 some difference.`,
 		if err != nil {
 			return err
 		}
-		changes := envplan.Changes(was, now)
-		err = a.Print(map[string]any{"changes": changes}, func(w io.Writer) {
-			for _, name := range slices.Sorted(maps.Keys(changes)) {
-				output.Row(w, changes[name], name)
-			}
-		})
+		changes := envplan.Changes(was.values, now.values)
+		err = printChanges(a, changes, was.layers, now.layers)
 		if err == nil && len(changes) > 0 {
 			return exit.Error(exit.Conflict)
 		}
@@ -68,41 +67,94 @@ Exit codes: 0 no difference; 5 some difference.`,
 	return cmd
 }
 
-// diffSide is a file or a namespace to compare.
+// printChanges shows the changes, with the layers of the old and the new value if a side is a named environment.
+func printChanges(a *cmdutil.App, changes, oldLayers, newLayers map[string]string) error {
+	type layers struct {
+		Old string `json:"old,omitempty"`
+		New string `json:"new,omitempty"`
+	}
+	result := struct {
+		Changes map[string]string `json:"changes"`
+		Layers  map[string]layers `json:"layers,omitempty"`
+	}{changes, map[string]layers{}}
+	for name := range changes {
+		if l := (layers{oldLayers[name], newLayers[name]}); l != (layers{}) {
+			result.Layers[name] = l
+		}
+	}
+	return a.Print(result, func(w io.Writer) {
+		for _, name := range slices.Sorted(maps.Keys(changes)) {
+			cells := []string{changes[name], name}
+			if l := result.Layers[name]; len(result.Layers) > 0 {
+				cells = append(cells, cmp.Or(l.Old, "-"), cmp.Or(l.New, "-"))
+			}
+			output.Row(w, cells...)
+		}
+	})
+}
+
+// diffSide is a file, an environment or a namespace to compare.
 type diffSide struct {
-	file      *resolve.File // nil for a namespace
+	app       *cmdutil.App
+	client    *client.Client
+	file      *resolve.File // nil for an environment or a namespace
 	ns        string
-	fallbacks []dsv.Namespace // the earlier layers, if no argument has named ns
+	fallbacks []dsv.Namespace // the earlier layers, unless an argument has named ns
 	recursive bool            // The namespaces below ns are included.
 }
 
-func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, arg string) (diffSide, error) {
+// sideValues are the variables of a side.
+type sideValues struct {
+	values map[string]dsv.Secret
+	layers map[string]string // where each comes from, in a named environment with several layers
+	missed []dsv.Fault       // as for [envplan.Values]
+}
+
+func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, c *client.Client, arg string) (side diffSide, err error) {
+	side = diffSide{app: a, client: c}
 	if ns, ok := secretio.NamespaceForFile(arg); ok {
-		_, err := dsv.ParseNamespace(ns)
-		return diffSide{ns: ns}, err
+		side.ns = ns
+		_, err = dsv.ParseNamespace(ns)
+		return side, err
 	}
-	if _, err := os.Stat(arg); arg != "-" && errors.Is(err, fs.ErrNotExist) {
-		return diffSide{}, cmdutil.Usage(arg + ": no such file. For a namespace, write " + arg + ": with the colon")
+	info, err := os.Stat(arg)
+	isFile := err == nil && !info.IsDir()
+	switch known := a.Settings.Project.Environments.Names(); {
+	case a.IsEnvironment(arg) && !isFile:
+		return environmentSide(a, c, arg)
+	case arg == "-" || !errors.Is(err, fs.ErrNotExist):
+		side.file, err = o.ReadEnv(ctx, a, arg)
+		return side, err
+	case len(known) > 0 && a.Flags.Namespace == "":
+		return side, cmdutil.Usage(arg + " is no file, and none of the environments " + strings.Join(known, ", ") + ". For a namespace, write " + arg + ": with the colon")
 	}
-	file, err := o.ReadEnv(ctx, a, arg)
-	return diffSide{file: file}, err
+	return side, cmdutil.Usage(arg + ": no such file. For a namespace, write " + arg + ": with the colon")
+}
+
+func environmentSide(a *cmdutil.App, c *client.Client, name string) (diffSide, error) {
+	a, c, err := a.InEnvironment(c, name)
+	if err != nil {
+		return diffSide{}, err
+	}
+	var read secretio.ReadOptions
+	err = read.UseLayers(a)
+	return diffSide{app: a, client: c, ns: a.Settings.Namespace, fallbacks: read.Fallbacks}, err
 }
 
 // sides returns the old and the new values that the arguments stand for.
-func (o *diffOptions) sides(ctx context.Context, a *cmdutil.App, c *client.Client, list []string) (was, now map[string]dsv.Secret, err error) {
-	next, err := o.side(ctx, a, list[len(list)-1])
+func (o *diffOptions) sides(ctx context.Context, a *cmdutil.App, c *client.Client, list []string) (was, now sideValues, err error) {
+	next, err := o.side(ctx, a, c, list[len(list)-1])
 	old := next
 	earlier := !o.At.IsZero()
 	switch {
 	case err != nil:
 	case len(list) == 2:
-		old, err = o.side(ctx, a, list[0])
+		old, err = o.side(ctx, a, c, list[0])
 	case !earlier && next.file == nil:
-		old.ns = a.Settings.Namespace
-		old.fallbacks = o.Fallbacks
+		old = diffSide{app: a, client: c, ns: a.Settings.Namespace, fallbacks: o.Fallbacks}
 	case !earlier:
 		if err = a.Settings.CheckTemplate(next.file.Name); err == nil {
-			old.file, err = o.NamespaceFile(ctx, a, c, nil)
+			old.file, err = o.NamespaceFile(ctx, a, c)
 		}
 	case next.file == nil:
 	case len(next.file.Parsed.References()) == 0:
@@ -111,28 +163,32 @@ func (o *diffOptions) sides(ctx context.Context, a *cmdutil.App, c *client.Clien
 		old.file, err = resolve.Parse(next.file.Name, next.file.Original, next.file.Options)
 	}
 	if err != nil {
-		return nil, nil, err
+		return was, now, err
 	}
 	old.recursive, next.recursive = o.recursive, o.recursive
-	was, missed, err := old.values(ctx, a, c, o.At, func(dsv.Fault) bool { return earlier })
-	if err != nil {
-		return nil, nil, err
+	if was, err = old.read(ctx, o.At, func(dsv.Fault) bool { return earlier }); err != nil {
+		return was, now, err
 	}
-	now, _, err = next.values(ctx, a, c, cmdutil.Instant{}, func(f dsv.Fault) bool { // It was deleted since; if it never existed, it is misspelt.
-		return earlier && len(list) == 1 && !slices.ContainsFunc(missed, func(m dsv.Fault) bool { return m.Name == f.Name })
+	now, err = next.read(ctx, cmdutil.Instant{}, func(f dsv.Fault) bool { // It was deleted since; if it never existed, it is misspelt.
+		return earlier && len(list) == 1 && !slices.ContainsFunc(was.missed, func(m dsv.Fault) bool { return m.Name == f.Name })
 	})
 	return was, now, err
 }
 
-// values returns the variables of a side, as of at. The rest is as for [envplan.Values].
-func (side diffSide) values(
-	ctx context.Context, a *cmdutil.App, c *client.Client, at cmdutil.Instant, mayMiss func(dsv.Fault) bool,
-) (map[string]dsv.Secret, []dsv.Fault, error) {
+// read returns the variables of a side, as of at. mayMiss is as for [envplan.Values].
+func (side diffSide) read(ctx context.Context, at cmdutil.Instant, mayMiss func(dsv.Fault) bool) (got sideValues, err error) {
+	a := side.app
 	if side.file == nil {
 		read := secretio.ReadOptions{At: at, Fallbacks: side.fallbacks}
-		all, _, err := read.ReadAll(ctx, a, c, side.ns, side.recursive)
-		return all, nil, err
+		got.values, _, err = read.ReadAll(ctx, a, side.client, side.ns, side.recursive)
+		got.layers = read.Origins
+	} else {
+		side.file.At = at.Time
+		got.values, got.missed, err = envplan.Values(ctx, side.client, a.Note, side.file, mayMiss)
+		got.layers = secretio.OriginsOf(side.file)
 	}
-	side.file.At = at.Time
-	return envplan.Values(ctx, c, a.Note, side.file, mayMiss)
+	if a.Settings.Environment == "" || side.file == nil && len(side.fallbacks) == 0 {
+		got.layers = nil
+	}
+	return got, err
 }

@@ -54,6 +54,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 		if err != nil {
 			return err
 		}
+		secretio.NoteOrigins(a, secretio.OriginsOf(e))
 		a.Waiting.Stop()
 		run.SurviveSignals() // The folder must be removed in any case.
 		dir, err := run.PrivateDir(a.Getenv, o.tempDir, "dsv-")
@@ -103,7 +104,7 @@ func (o *editOptions) open(ctx context.Context, a *cmdutil.App, c *client.Client
 		o.Fallbacks = nil
 		arg = ""
 	}
-	e, err := o.RunFile(ctx, a, c, arg, nil)
+	e, err := o.RunFile(ctx, a, c, arg)
 	if err == nil && len(e.Parsed.References()) == 0 { // Nobody should type values in vain.
 		err = cmp.Or(a.Settings.CheckTemplate(arg), a.Settings.CheckNamespace(a.Settings.Namespace))
 	}

@@ -71,13 +71,11 @@ them is secret. To store only a part of a value, write enc(NAME) in its place.` 
 
 // marked reads the file and, where asked, takes its plain values as enc().
 func (o *encryptOptions) marked(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, map[string]dsv.Secret, error) {
-	names, err1 := cmdutil.TrimNames("--only", o.chosen.Names)
-	except, err2 := cmdutil.TrimNames("--except", o.chosen.Except)
-	if err := cmp.Or(err1, err2); err != nil {
+	chosen := o.chosen
+	if err := cmp.Or(cmdutil.CheckNames("--only", chosen.Names), cmdutil.CheckNames("--except", chosen.Except)); err != nil {
 		return nil, nil, err
 	}
-	chosen := envplan.Selection{All: o.chosen.All, Names: names, Except: except}
-	if chosen.IsEmpty() && len(except) > 0 {
+	if chosen.IsEmpty() && len(chosen.Except) > 0 {
 		return nil, nil, cmdutil.Usage("--except needs --all or --only, so nothing was stored or written")
 	}
 	values, err := o.read(ctx, a)

@@ -18,7 +18,7 @@ Without FILE, the command takes the project's template: see dsvctl setup.`
 
 const layersHelp = `
 
-With several namespaces, from -n A,B or the project file, each secret comes from
-the last namespace that has it.`
+In an environment of a project, or with -n A,B, each secret comes from the last
+layer that has it.`
 
-const storingLayersHelp = layersHelp + " Writes always go to the last namespace."
+const storingLayersHelp = layersHelp + " Writes always go to the last layer."

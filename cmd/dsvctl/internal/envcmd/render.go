@@ -178,6 +178,7 @@ func (o *envRenderOptions) render(
 			return err
 		}
 	}
+	secretio.NoteOrigins(a, secretio.OriginsOf(e))
 	warnOfRenderedLines(a, e, rendered, to)
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
 		maskResolved(a, e)

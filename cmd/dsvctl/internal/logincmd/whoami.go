@@ -2,6 +2,7 @@ package logincmd
 
 import (
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,10 +26,11 @@ func NewWhoami(a *cmdutil.App) *cobra.Command {
 		}
 		answer := struct {
 			dsv.Identity
-			Context string   `json:"context,omitempty"`
-			Addr    []string `json:"addr"`
-			Project string   `json:"project,omitempty"`
-		}{id, a.Settings.Context.Name, a.Settings.Addr, a.Settings.Project.Path}
+			Context     string   `json:"context,omitempty"`
+			Addr        []string `json:"addr"`
+			Project     string   `json:"project,omitempty"`
+			Environment string   `json:"environment,omitempty"`
+		}{id, a.Settings.Context.Name, a.Settings.Addr, a.Settings.Project.Path, a.Settings.Environment}
 		return a.Print(answer, func(w io.Writer) {
 			display.IdentityRows(w, id)
 			output.Row(w, "cluster", cmdutil.ShortAddrs(answer.Addr))
@@ -43,6 +45,9 @@ func NewWhoami(a *cmdutil.App) *cobra.Command {
 			}
 			if answer.Project != "" {
 				output.Row(w, "project", answer.Project)
+			}
+			if answer.Environment != "" {
+				output.Row(w, "environment", answer.Environment+" ("+strings.Join(a.Settings.Layers, ", ")+")")
 			}
 		})
 	})

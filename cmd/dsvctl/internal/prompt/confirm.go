@@ -34,7 +34,7 @@ func ConfirmName(ctx context.Context, a *cmdutil.App, effect, name string, yes b
 		return cmdutil.Usage(effect + ": give --yes")
 	}
 	answer, err := Line(ctx, a, effect+". Type "+name+" to go on: ")
-	if err != nil || answer != name {
+	if err != nil || answer != name && answer != name+":" { // A namespace may have its colon.
 		return cmp.Or(err, cmdutil.Usage("not confirmed"))
 	}
 	return nil

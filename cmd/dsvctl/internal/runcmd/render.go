@@ -106,8 +106,6 @@ func (r *renderer) checkFlags(a *cmdutil.App, template string) error {
 		return cmdutil.Usage("-o has no meaning here: --out FILE writes a file")
 	case r.out.Name == "" && (r.watch || r.command != ""):
 		return cmdutil.Usage("--watch and --exec need --out FILE")
-	case r.watch && !r.At.IsZero():
-		return cmdutil.Usage("the values of --at never change: leave out --watch")
 	}
 	if err := r.CheckWatch(r.watch, r.splay); err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 // New returns the command dsvctl run.
 func New(a *cmdutil.App) *cobra.Command {
 	var r runner
+	r.KeepsRotation = true
 	cmd := a.Remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
 		Long: `Run a program with secrets in its environment.
@@ -32,19 +33,24 @@ func New(a *cmdutil.App) *cobra.Command {
 With --env-file, the program gets that file's plain values and its secret()s.
 Without it, the program gets all secrets of the namespace. "${APP_NAME}" is
 expanded from an earlier line or from the environment; an unset variable is an
-error. With -n A,B each secret comes from the last namespace that has it. A
-project file can name the namespaces and the .env file: see dsvctl setup.
+error. In an environment of a project, or with -n A,B, each secret comes from
+the last layer that has it. The project can name the .env file too, and a
+personal file that overrides it: see dsvctl setup. Of several --env-file, the
+last one wins.
+
+--at pins a release to the values of a time. A secret that dsvctl rotate renews
+keeps its current value, since its old passwords no longer work.
 
 TLS_KEY=secret(KEY | file) gives the path of a file with the value. The file is
 kept in memory, and no other user can read it. dsvctl stays as the parent, and
 removes the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
-own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT and
-DSV_FINGERPRINT. If another variable has the token, there is a warning. The
-program replaces dsvctl, so the terminal, signals and exit code are the
-program's. Signals that were ignored, like SIGPIPE under systemd, may no longer
-be.
+own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT,
+DSV_ENVIRONMENT and DSV_FINGERPRINT. If another variable has the token, there is
+a warning. The program replaces dsvctl, so the terminal, signals and exit code
+are the program's. Signals that were ignored, like SIGPIPE under systemd, may no
+longer be.
 
 With --watch, dsvctl stays as the parent, and the token needs the watch right:
   - When a secret changes, dsvctl restarts the program or sends it --signal.
@@ -52,7 +58,7 @@ With --watch, dsvctl stays as the parent, and the token needs the watch right:
   - While secrets cannot be read, the program keeps running with its values.
     The same holds after a secret expires, until it is replaced or deleted.
   - It also keeps its values if an override is moved, purged or destroyed. Only
-    a delete gives it the value of an earlier namespace.
+    a delete, or a move into an earlier layer, gives it the value of that layer.
   - The token file is read again when it changes, so the token can be rotated.
   - dsvctl forwards signals, and exits with the program's exit code. On a
     terminal, SIGINT and SIGQUIT reach both processes directly.
@@ -68,7 +74,7 @@ namespace, name the secrets with --env-file or --only.
 Exit codes before the program starts: those of dsvctl; 126 it cannot be run; 127
 it does not exist.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
-  dsvctl run -n team-a/base,team-a/prod --watch --splay 30s -- ./server
+  dsvctl run -e prod --watch --splay 30s -- ./server
   dsvctl run -n team-a/app --only PGPASSWORD -- psql`,
 		Args: cmdutil.Args(1, 1<<20),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -79,8 +85,8 @@ it does not exist.`,
 	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // The flags after the program's name belong to the program.
-	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in")
-	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file that the project file names")
+	f.StringArrayVar(&r.files, "env-file", nil, "take the variables from this file, its secret()s filled in; repeat for more")
+	f.BoolVar(&r.noEnvFile, "no-env-file", false, "do not take the .env file and the personal file of the project")
 	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
 	f.StringSliceVar(&r.only, "only", nil, "pass only these variables")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS, or have dsvctl's token")
@@ -92,6 +98,7 @@ it does not exist.`,
 	f.StringVar(&r.tempDir, "temp-dir", "", "folder for secret files, which should be in memory (default $RUNTIME_DIRECTORY, $XDG_RUNTIME_DIR or /dev/shm)")
 	r.TakesLayers(a, cmd)
 	r.offline.Register(a, cmd)
+	r.AtFlag(cmd, "pass the values of that time")
 	r.ConsistencyFlag(cmd)
 	r.AllowEmptyFlag(cmd)
 	return cmd
@@ -109,11 +116,12 @@ type runner struct {
 	offline            secretio.FallbackFlags
 
 	template *resolve.File   // nil if the program gets the secrets of its namespaces
+	overlays []*resolve.File // the files that override variables of either
 	fallback *fallback.File  // nil without --fallback
 	inUse    resolve.Sources // of the values that the program has
 }
 
-func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
+func (r *runner) checkFlags(cmd *cobra.Command) error {
 	usesSignals := cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")
 	switch {
 	case slices.Contains(r.files, ""):
@@ -124,36 +132,67 @@ func (r *runner) checkFlags(cmd *cobra.Command) (err error) {
 		return cmdutil.Usage("--signal and --grace need --watch")
 	case r.signal != "" && run.SignalNamed(r.signal) == 0:
 		return cmdutil.Usage("--signal is none: write it like HUP or USR1")
-	case len(r.files) > 1: // Other tools read several files, so taking the last one would surprise.
-		return cmdutil.Usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 	}
-	r.only, err = cmdutil.TrimNames("--only", r.only)
-	return cmp.Or(err, r.CheckWatch(r.watch, r.splay))
+	return cmp.Or(cmdutil.CheckNames("--only", r.only), r.CheckWatch(r.watch, r.splay))
 }
 
-// envFile returns the name of the .env file, or "" if the program gets the secrets of its namespaces.
-func (r *runner) envFile(a *cmdutil.App) (string, error) {
-	if len(r.files) > 0 || r.noEnvFile {
-		return cmp.Or(r.files...), nil
+// envFiles returns the name of the template, or "" if the program gets the secrets of its namespaces, and the names of
+// the files that override it.
+func (r *runner) envFiles(a *cmdutil.App) (template string, overlays []string, _ error) {
+	switch {
+	case len(r.files) > 0:
+		return r.files[0], r.files[1:], nil
+	case r.noEnvFile:
+		return "", nil, nil
 	}
-	return a.Settings.ProjectTemplate()
+	template, err := a.Settings.ProjectTemplate()
+	if err != nil {
+		return "", nil, err
+	}
+	personal, err := a.Settings.PersonalFile()
+	if personal != "" {
+		overlays = []string{personal}
+	}
+	return template, overlays, err
 }
 
-// load reads the template and the key of the fallback. It asks no node.
-func (r *runner) load(ctx context.Context, a *cmdutil.App, c *client.Client) error {
-	name, err := r.envFile(a)
+// load reads the .env files and the key of the fallback. It asks no node.
+func (r *runner) load(ctx context.Context, a *cmdutil.App) error {
+	name, overlays, err := r.envFiles(a)
 	if err != nil {
 		return err
 	}
 	subject := fallback.Subject{Only: r.only}
 	if name != "" {
-		if r.template, err = r.RunFile(ctx, a, c, name, r.only); err != nil {
+		if r.template, err = r.ReadEnv(ctx, a, name); err != nil {
 			return err
 		}
 		subject.Template = r.template.Original
 	}
-	r.fallback, err = r.offline.Open(a, &r.ReadOptions, subject, name)
+	for _, name := range overlays {
+		e, err := r.ReadOverlay(ctx, a, name)
+		if err != nil {
+			return err
+		}
+		r.overlays = append(r.overlays, e)
+		subject.Template = slices.Concat(subject.Template, []byte{0}, e.Original) // No .env file has a NUL.
+	}
+	if r.template != nil {
+		if err := cmp.Or(r.template.Combine(r.overlays, r.only), r.template.CheckStored()); err != nil {
+			return err
+		}
+	}
+	r.fallback, err = r.offline.Open(a, &r.ReadOptions, subject, append([]string{name}, overlays...)...)
 	return err
+}
+
+// namespaceFile returns the file of a program without a template. It has the secrets of names, or all if there is none.
+func (r *runner) namespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, names []string, passed *resolve.File) (*resolve.File, error) {
+	e, err := r.NamespaceFileAfter(ctx, a, c, names, passed)
+	if err != nil {
+		return nil, err
+	}
+	return e, e.Combine(r.overlays, r.only)
 }
 
 // read returns the program's .env file with its values. passed is the file that the program runs with, or nil before
@@ -162,7 +201,7 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 	e = r.template
 	fetch := func(ctx context.Context) (_ resolve.Answer, err error) {
 		if r.template == nil { // The namespace may have other secrets by now.
-			if e, err = r.NamespaceFileAfter(ctx, a, c, r.only, passed); err != nil {
+			if e, err = r.namespaceFile(ctx, a, c, r.only, passed); err != nil {
 				return resolve.Answer{}, err
 			}
 		}
@@ -171,7 +210,11 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 	}
 	restore := func(earlier resolve.Answer) (err error) {
 		if r.template == nil {
-			if e, err = r.NamespaceFile(ctx, a, c, earlier.Names); err != nil {
+			names := earlier.Names
+			if r.only != nil {
+				names = r.only
+			}
+			if e, err = r.namespaceFile(ctx, a, c, names, nil); err != nil {
 				return err
 			}
 		}
@@ -189,16 +232,16 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 	if _, err := run.Find(argv, run.Inputs{}); err != nil && !slices.Contains(r.allow, "PATH") { // No secret is read in vain.
 		return err
 	}
-	if err := r.load(ctx, a, c); err != nil {
+	if err := r.load(ctx, a); err != nil {
 		return err
 	}
 	e, err := r.read(ctx, a, c, nil)
 	if err != nil {
 		return err
 	}
-	r.inUse = e.Sources(e.Parsed.References())
+	r.inUse = e.Sources(e.References())
 	var dir string
-	if slices.ContainsFunc(e.Parsed.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
+	if slices.ContainsFunc(e.References(), func(ref dotenv.Ref) bool { return ref.AsFile }) {
 		var remove func()
 		if dir, remove, err = run.FileDir(a.Getenv, r.tempDir, a.Note); err != nil {
 			return err
@@ -227,7 +270,7 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 	}
 	if r.watch {
 		var stop func()
-		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Namespaces(e.Parsed.References())); err != nil {
+		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Namespaces(e.References())); err != nil {
 			return err
 		}
 		defer stop()
@@ -246,7 +289,7 @@ func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, fir
 		if err != nil {
 			return run.Inputs{}, secretio.WithOutcome(err, notRestarted)
 		}
-		sources := now.Sources(now.Parsed.References())
+		sources := now.Sources(now.References())
 		next, err := run.BuildInputs(a.Note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
 			passed = now
@@ -256,7 +299,7 @@ func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, fir
 	}
 	return &run.Follower[run.Inputs]{
 		Current: first, Read: read, Equal: run.Inputs.Equal, Splay: r.splay, StaleNote: run.KeepsValuesNote, Note: a.Note, Report: a.ShowError,
-		Fallback: r.fallback, Secrets: e.Secrets(e.Parsed.References()),
+		Fallback: r.fallback, Secrets: e.Secrets(e.References()),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/cli/leaks"
 	"github.com/dsvault/dsv/internal/cli/match"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -34,7 +35,7 @@ func New(a *cmdutil.App) *cobra.Command {
 	cmd := a.Remote(&cobra.Command{
 		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
 		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
-else those of -n or the project. For each match, show where it is, which secret
+else of all layers of -e or -n. For each match, show where it is, which secret
 it is, and whether that version is current. No value is shown, and the input
 stays on this machine.
 
@@ -58,7 +59,7 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		if err != nil {
 			return err
 		}
-		scan, err := o.prepare(cmd.Context(), c, namespaces, slices.Equal(namespaces, a.Settings.Layers))
+		scan, err := o.prepare(cmd.Context(), a, c, namespaces)
 		if err != nil {
 			return err
 		}
@@ -86,6 +87,7 @@ func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []
 		if err := a.Settings.CheckNamespace(a.Settings.Namespace); err != nil {
 			return nil, nil, err
 		}
+		a.NoteDroppedLayers()
 		namespaces = a.Settings.Namespaces()
 	}
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
@@ -105,14 +107,19 @@ func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []
 }
 
 // prepare reads the values. The later layers of a project may be empty, since they only override.
-func (o scanOptions) prepare(ctx context.Context, c *client.Client, namespaces []string, areLayers bool) (*leaks.Scan, error) {
+// In a named environment, so may the earlier ones. Overridden values are read too, since other environments use them.
+func (o scanOptions) prepare(ctx context.Context, a *cmdutil.App, c *client.Client, namespaces []string) (*leaks.Scan, error) {
+	areLayers := slices.Equal(namespaces, a.Settings.Layers)
 	reader := leaks.Reader{Client: c, Except: o.except}
 	var all []leaks.Version
-	for _, ns := range namespaces {
-		reader.AllowEmpty = areLayers && len(all) > 0
+	for i, ns := range namespaces {
+		reader.AllowEmpty = areLayers && (len(all) > 0 || a.Settings.Environment != "" && i < len(namespaces)-1)
 		versions, err := reader.ReadNamespace(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
 		if err != nil {
 			return nil, err
+		}
+		if len(versions) == 0 && reader.AllowEmpty {
+			new(secretio.ReadOptions).WarnIfUnused(ctx, a, c, ns)
 		}
 		all = append(all, versions...)
 	}

@@ -57,7 +57,7 @@ one field with --field.
 		if flags.field != "" {
 			f := fieldWrite{name: flags.field, text: dsv.SecretOf(value), store: store}
 			f.mayCreate, f.mayUpdate, f.keepsOld = !flags.update, true, !flags.update
-			w, err := f.run(cmd.Context(), c, p, *o)
+			w, err := f.run(cmd.Context(), a, c, p, *o)
 			return printWritten(a, p, w, err)
 		}
 		write := (*client.Client).Create

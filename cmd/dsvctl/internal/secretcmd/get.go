@@ -34,6 +34,9 @@ func secretGet(a *cmdutil.App) *cobra.Command {
 where the value has none. With -o json or yaml the value is base64, beside its
 version and times.
 
+In an environment of a project, or with -n A,B, KEY comes from the last layer
+that has it, and a note says which that is.
+
 NS:KEY:VERSION is the same as NS:KEY --version VERSION. It needs the namespace,
 because a name with one colon is always NS:KEY.
 
@@ -48,7 +51,7 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 		if err != nil {
 			return err
 		}
-		p, err := a.Path(name)
+		p, err := o.Path(cmd.Context(), a, c, name)
 		if err != nil {
 			return err
 		}
@@ -65,6 +68,9 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 			return err
 		}
 		defer found.Value.Wipe()
+		if !strings.Contains(name, ":") {
+			secretio.NotePersonal(a, name)
+		}
 		if o.field != "" {
 			if found.Value, err = fieldOf(p, found.Value, o.field); err != nil {
 				return err
@@ -84,6 +90,7 @@ replaced, such as a mount or one with hard links, is rewritten in place.`,
 	o.AtFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	o.ConsistencyFlag(cmd)
+	o.TakesNamedLayers(a, cmd)
 	return cmd
 }
 

@@ -44,6 +44,9 @@ func secretList(a *cmdutil.App) *cobra.Command {
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list.
 
+In an environment of a project, or with -n A,B, each key is listed with the last
+layer that has it.
+
 --stolen lists the secrets that need a new value after a theft, also deleted
 ones. --written-before finds the values that nodes saw before dsvctl protect,
 and each one that was moved or imported with its history, whatever its age.
@@ -70,7 +73,10 @@ secret that they cannot clear, and the exit code is 6 then.
 		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.compromised
-		names, err := lookup.Names(cmd.Context(), a, c, a.Settings.Namespace, flags.recursive, o)
+		if ns != "" {
+			flags.Fallbacks = nil
+		}
+		names, err := flags.throughLayers(cmd.Context(), a, c, o)
 		if err != nil {
 			return err
 		}
@@ -93,8 +99,11 @@ secret that they cannot clear, and the exit code is 6 then.
 		} else if len(names) == 0 && !flags.filtersExposed() {
 			noteEmptyNamespace(cmd.Context(), a, c, flags.recursive)
 		}
+		if ns == "" {
+			secretio.NotePersonal(a, lists.Map(names, func(n dsv.Name) string { return n.Key })...)
+		}
 		printErr := a.Print(dsv.Names{Namespace: a.Settings.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
-			nameRows(w, names, flags.recursive, flags.showLabels)
+			nameRows(w, names, nameColumns{namespace: flags.recursive, layer: len(flags.Fallbacks) > 0 && !flags.recursive, labels: flags.showLabels})
 		})
 		return cmp.Or(printErr, err)
 	})
@@ -107,6 +116,7 @@ secret that they cannot clear, and the exit code is 6 then.
 	cmd.Flags().BoolVar(&flags.compromised, "stolen", false, "only secrets that need a new value, because stolen nodes held enough shards to read them, or just one too few")
 	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets that have had no new value in this cluster since then: "+cmdutil.InstantForms)
 	flags.ConsistencyFlag(cmd)
+	flags.TakesNamedLayers(a, cmd)
 	return cmd
 }
 
@@ -140,29 +150,35 @@ func widerSearch(recursive, deleted bool) (advice string) {
 	return advice
 }
 
+// nameColumns says what a table of names shows besides their keys and states.
+type nameColumns struct{ namespace, layer, labels bool }
+
 // nameRows writes the table of secret list. It has columns for expiries and due dates only if there are any.
-func nameRows(w io.Writer, names []dsv.Name, withNamespace, withLabels bool) {
+func nameRows(w io.Writer, names []dsv.Name, with nameColumns) {
 	withExpiry := slices.ContainsFunc(names, func(n dsv.Name) bool { return !n.Expires.IsZero() })
 	withDue := slices.ContainsFunc(names, func(n dsv.Name) bool { return !n.Due.IsZero() })
-	line := func(key, version, state, expires, due, labels string) {
+	line := func(key, layer, version, state, expires, due, labels string) {
 		cells := []string{key, version, state}
+		if with.layer {
+			cells = append(cells, layer)
+		}
 		if withExpiry {
 			cells = append(cells, expires)
 		}
 		if withDue {
 			cells = append(cells, due)
 		}
-		if withLabels {
+		if with.labels {
 			cells = append(cells, labels)
 		}
 		output.Row(w, cells...)
 	}
-	line("KEY", "VERSION", "STATE", "EXPIRES", "DUE", "LABELS")
+	line("KEY", "LAYER", "VERSION", "STATE", "EXPIRES", "DUE", "LABELS")
 	for _, n := range names {
-		if withNamespace {
+		if with.namespace {
 			n.Key = n.Namespace + ":" + n.Key
 		}
-		line(n.Key, strconv.FormatUint(n.Version, 10), stateOfName(n), output.FormatTime(n.Expires), output.FormatTime(n.Due), n.Labels.String())
+		line(n.Key, n.Namespace, strconv.FormatUint(n.Version, 10), stateOfName(n), output.FormatTime(n.Expires), output.FormatTime(n.Due), n.Labels.String())
 	}
 }
 

@@ -28,7 +28,11 @@ func secretDelete(a *cmdutil.App) *cobra.Command {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
-		return c.Delete(cmd.Context(), p, o)
+		w, err := c.Delete(cmd.Context(), p, o)
+		if err == nil {
+			secretio.NoteUncovered(cmd.Context(), a, c, p)
+		}
+		return w, err
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "only these versions, which nobody can read until they are undeleted")
 	new(treeOptions).removesTrees(a, cmd, dsv.OpDelete)
@@ -124,6 +128,7 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 				return err
 			}
 		}
+		secretio.NoteUncovered(cmd.Context(), a, c, p)
 		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})
 	o.removesTrees(a, cmd, dsv.OpPurge)

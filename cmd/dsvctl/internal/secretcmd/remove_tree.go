@@ -75,7 +75,7 @@ func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string
 		return err
 	}
 	names := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Name { return l.Name })
-	err = a.Print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, true, false) })
+	err = a.Print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, nameColumns{namespace: true}) })
 	if err != nil {
 		return err
 	}

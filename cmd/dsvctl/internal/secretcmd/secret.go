@@ -112,7 +112,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 				}
 				return version.write(ctx, a, c, write, p, object, o)
 			}
-			return f.run(cmd.Context(), c, p, *o)
+			return f.run(cmd.Context(), a, c, p, *o)
 		}
 		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
 		if mayKeepMark {

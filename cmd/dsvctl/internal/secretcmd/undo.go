@@ -169,7 +169,7 @@ func printSteps(a *cmdutil.App, steps []transfer.Step, describe func(transfer.St
 // token and the keys, without which it could act on other secrets.
 func followUp(cmd *cobra.Command, format string, list ...any) string {
 	words := []string{"dsvctl secret", fmt.Sprintf(format, list...)}
-	for _, name := range []string{"except", "context", "addr", "ca", "token-file"} {
+	for _, name := range []string{"except", "environment", "context", "addr", "ca", "token-file"} {
 		if !cmd.Flags().Changed(name) {
 			continue
 		}

@@ -29,6 +29,21 @@ func (o *EnvOptions) ReadEnv(ctx context.Context, a *cmdutil.App, name string) (
 	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
 }
 
+// ReadOverlay is ReadEnv for a file that overrides variables of another. It may be empty, and has no enc().
+func (o *EnvOptions) ReadOverlay(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
+	in := o.InputOptions
+	in.AllowEmpty = true
+	text, err := in.InputText(ctx, a, name, "a .env file", resolve.MaxFileSize)
+	if err != nil {
+		return nil, err
+	}
+	e, err := waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
+	if err != nil {
+		return nil, err
+	}
+	return e, e.CheckStored()
+}
+
 // ReadEnvToStore is ReadEnv for a command that stores the file's plain values.
 func (o *EnvOptions) ReadEnvToStore(ctx context.Context, a *cmdutil.App, name string) (*resolve.File, error) {
 	text, err := o.InputText(ctx, a, name, "a .env file", resolve.MaxFileSize)

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
@@ -22,29 +23,25 @@ func NamespaceForFile(arg string) (ns string, ok bool) {
 	return ns, ok && err != nil
 }
 
-// RunFile reads the named .env file. Without a name, it builds one from all secrets of the namespace. If only is not
-// empty, it keeps just those variables.
-func (o *EnvOptions) RunFile(ctx context.Context, a *cmdutil.App, c *client.Client, name string, only []string) (*resolve.File, error) {
+// RunFile reads the named .env file. Without a name, it builds one from all secrets of the namespace.
+func (o *EnvOptions) RunFile(ctx context.Context, a *cmdutil.App, c *client.Client, name string) (*resolve.File, error) {
 	if name == "" {
-		return o.NamespaceFile(ctx, a, c, only)
+		return o.NamespaceFile(ctx, a, c)
 	}
 	e, err := o.ReadEnv(ctx, a, name)
-	if err == nil && len(only) > 0 {
-		err = e.Keep(only)
-	}
 	if err != nil {
 		return nil, err
 	}
 	return e, e.CheckStored()
 }
 
-// NamespaceFile builds a .env file with a secret() for each key in only, or for all keys of the namespace if only is
-// empty.
-func (o *EnvOptions) NamespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, only []string) (*resolve.File, error) {
-	return o.NamespaceFileAfter(ctx, a, c, only, nil)
+// NamespaceFile builds a .env file with a secret() for each key of the namespace.
+func (o *EnvOptions) NamespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client) (*resolve.File, error) {
+	return o.NamespaceFileAfter(ctx, a, c, nil, nil)
 }
 
-// NamespaceFileAfter is NamespaceFile for a program that runs with the values of an earlier such file. Those of its
+// NamespaceFileAfter is NamespaceFile for the keys in only, unless that is empty.
+// before is the earlier such file with whose values a program runs, or nil. Those of its
 // secrets that have expired stay in the file, whose read then fails, so that the program is not restarted without them.
 func (o *EnvOptions) NamespaceFileAfter(
 	ctx context.Context, a *cmdutil.App, c *client.Client, only []string, before *resolve.File,
@@ -83,7 +80,8 @@ func (o *EnvOptions) NamespaceFileAfter(
 	if err != nil {
 		return nil, err
 	}
-	e.Generated, e.NS, e.Only = true, ns, only
+	e.Generated = true
+	e.NS = ns
 	return e, nil
 }
 
@@ -97,7 +95,7 @@ func (o *EnvOptions) variableNames(
 ) ([]string, error) {
 	var names []string
 	for _, ns := range spaces {
-		all, err := lookup.Names(ctx, a, c, ns.String(), false, dsv.ListOptions{Deleted: true, Consistency: o.Consistency})
+		all, err := lookup.Names(ctx, a, c, ns.String(), false, o.listOptions())
 		if dsv.CodeOf(err) == dsv.CodeDenied {
 			a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 		}
@@ -107,11 +105,7 @@ func (o *EnvOptions) variableNames(
 		for i, n := range all {
 			all[i].Deleted = n.Deleted && (n.Expires.IsZero() || !inUse[n.Key])
 		}
-		all = lookup.OnlyLive(a, all)
-		if len(all) == 0 && len(spaces) > 1 {
-			a.Note("WARNING: there is no secret in %s: check the namespace", ns)
-		}
-		for _, n := range all {
+		for _, n := range o.mayHaveValue(a, ns.String(), all) {
 			if strings.Contains(n.Key, "%") {
 				a.Note("left out: %s", noVariable(n.Key))
 				continue
@@ -120,5 +114,25 @@ func (o *EnvOptions) variableNames(
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), nil
+	names = slices.Compact(names)
+	if o.At.IsZero() {
+		return names, nil
+	}
+	return o.existingAtTime(ctx, a, c, spaces[len(spaces)-1], names)
+}
+
+// existingAtTime drops the keys that no layer had at the time of --at.
+func (o *EnvOptions) existingAtTime(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace, names []string) ([]string, error) {
+	keys := KeysAmong(names)
+	found, err := o.Locate(ctx, c, ns, keys)
+	if err != nil {
+		return nil, err
+	}
+	return lists.FilterMap(keys, func(key dsv.Key) (string, bool) {
+		at := found[key]
+		if at.Layer.IsZero() {
+			resolve.ReportLeftOut(a.Note, at.Overrides...)
+		}
+		return key.String(), !at.Layer.IsZero()
+	}), nil
 }

@@ -83,8 +83,9 @@ func (o *ReadOptions) ReadNames(
 	layers := o.layersOf(ns)
 	var mu sync.Mutex
 	attrs = map[string]transfer.Attributes{}
+	o.Origins = map[string]string{}
 	all, err := transfer.Gather(ctx, a.Note, names, func(ctx context.Context, name string) (dsv.Secret, error) {
-		p, found, err := o.getFrom(ctx, a, c, layers, name)
+		layer, p, found, err := o.getFrom(ctx, a, c, layers, name)
 		withheld := dsv.KindOf(err) == dsv.KindDenied && transfer.RotationRecords{Client: c}.IsWithheld(ctx, p)
 		mu.Lock()
 		defer mu.Unlock()
@@ -97,6 +98,9 @@ func (o *ReadOptions) ReadNames(
 		}
 		if dsv.CodeOf(err) == dsv.CodeExpired && len(layers) > 1 { // It fails dsvctl run too.
 			return dsv.Secret{}, err
+		}
+		if err == nil {
+			o.Origins[name] = layer
 		}
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
@@ -112,23 +116,18 @@ func (o *ReadOptions) namesIn(
 	ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool,
 ) (names []string, _ error) {
 	for _, ns := range layers {
-		// At an earlier time, the names that were purged or moved since may have had values.
-		options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
-		list, err := lookup.Names(ctx, a, c, ns, recursive, options)
+		list, err := lookup.Names(ctx, a, c, ns, recursive, o.listOptions())
 		if err == nil && !recursive { // In a recursive list, lookup.Names has warned.
 			err = lookup.WarnOfUnlisted(ctx, a, c, ns, false)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if o.At.IsZero() {
-			list = lookup.OnlyLive(a, list)
-		}
 		if len(list) == 0 && len(layers) > 1 {
-			a.Note("WARNING: there is no secret in %s: check the namespace", ns)
+			o.WarnIfUnused(ctx, a, c, ns)
 		}
-		for _, n := range list {
-			names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
+		for _, n := range o.mayHaveValue(a, ns, list) {
+			names = append(names, NameBelow(ns, n))
 		}
 		lookup.NoteLeftOut(ctx, a, c, ns, recursive)
 	}
@@ -136,13 +135,36 @@ func (o *ReadOptions) namesIn(
 	return slices.Compact(names), nil
 }
 
+// NameBelow returns the name of a listed secret in or below ns, as KEY or sub/namespace:KEY.
+func NameBelow(ns string, n dsv.Name) string {
+	return strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:")
+}
+
+// listOptions returns the options of a list with all names that may have a value. At an earlier time, those that were
+// purged or moved since are among them.
+func (o *ReadOptions) listOptions() dsv.ListOptions {
+	return dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
+}
+
+// mayHaveValue drops the names of a layer that are known to have no value.
+func (o *ReadOptions) mayHaveValue(a *cmdutil.App, layer string, listed []dsv.Name) []dsv.Name {
+	if !o.At.IsZero() || len(listed) == 0 {
+		return listed
+	}
+	live := lookup.OnlyLive(a, listed)
+	if len(live) == 0 && len(o.Fallbacks) > 0 {
+		a.Note("WARNING: there is no secret in %s: all are deleted or have expired", layer)
+	}
+	return live
+}
+
 // getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
 // to an earlier layer, and not one that has expired or may not be read.
 func (o *ReadOptions) getFrom(
 	ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, name string,
-) (p dsv.Path, found dsv.Found, err error) {
+) (layer string, p dsv.Path, found dsv.Found, err error) {
 	var overrides []resolve.Override
-	for _, layer := range slices.Backward(layers) {
+	for _, layer = range slices.Backward(layers) {
 		if p, err = transfer.ResolveName(layer, name); err == nil {
 			found, err = o.Get(ctx, a, c, p, 0)
 		}
@@ -158,7 +180,7 @@ func (o *ReadOptions) getFrom(
 	case dsv.CodeOf(err) == dsv.CodeNotFound:
 		resolve.ReportLeftOut(a.Note, overrides...)
 	}
-	return p, found, err
+	return layer, p, found, err
 }
 
 // SelectionFlags adds --only and --except to a command that reads a namespace.

@@ -3,7 +3,6 @@ package secretio
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -19,10 +18,12 @@ import (
 
 // ReadOptions are the flags of the commands that read secrets. Each command adds those that it takes.
 type ReadOptions struct {
-	At          cmdutil.Instant
-	Consistency dsv.Consistency
-	Fallbacks   []dsv.Namespace // see TakesLayers
-	warned      sync.Once       // see Get
+	At            cmdutil.Instant
+	Consistency   dsv.Consistency
+	Fallbacks     []dsv.Namespace   // see TakesLayers
+	KeepsRotation bool              // as in resolve.Options
+	Origins       map[string]string // the layer of each name that ReadNames has read
+	warned        sync.Once         // see Get
 }
 
 // ConsistencyFlag adds --consistency to a command that reads.
@@ -34,29 +35,6 @@ func (o *ReadOptions) ConsistencyFlag(cmd *cobra.Command) {
 // AtFlag adds --at to a command that reads.
 func (o *ReadOptions) AtFlag(cmd *cobra.Command, usage string) {
 	cmd.Flags().Var(&o.At, "at", usage+": "+cmdutil.InstantForms)
-}
-
-// TakesLayers lets a command take several namespaces, separated by commas. The last is the command's own, and the
-// others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
-func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		names := a.Settings.Namespaces()
-		if len(names) < 2 {
-			return nil
-		}
-		if slices.Contains(names, "") {
-			return cmdutil.Usage("a namespace of the list is empty: is a variable not set? Leave it out if nothing is meant")
-		}
-		a.Settings.Namespace = names[len(names)-1]
-		for _, name := range names[:len(names)-1] {
-			ns, err := dsv.ParseNamespace(name)
-			if err != nil {
-				return err
-			}
-			o.Fallbacks = append(o.Fallbacks, ns)
-		}
-		return nil
-	}
 }
 
 // Get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
@@ -84,6 +62,8 @@ func (o *ReadOptions) CheckWatch(watch bool, splay time.Duration) error {
 	switch {
 	case splay < 0, splay > 0 && !watch:
 		return cmdutil.Usage("--splay takes a time like 30s, and needs --watch")
+	case watch && !o.At.IsZero():
+		return cmdutil.Usage("the values of --at never change: leave out --watch")
 	case watch && o.Consistency == dsv.Local:
 		return cmdutil.Usage("--watch could miss a change with --consistency local")
 	}
@@ -92,7 +72,7 @@ func (o *ReadOptions) CheckWatch(watch bool, splay time.Duration) error {
 
 // lookup returns the namespaces, the time and the consistency with which the references of a template are resolved.
 func (o *ReadOptions) lookup(a *cmdutil.App) resolve.Options {
-	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency}
+	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency, KeepsRotation: o.KeepsRotation}
 }
 
 // LookupFor is like lookup, for the template in a file. It refuses this project's namespace if the file belongs to

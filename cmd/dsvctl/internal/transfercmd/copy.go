@@ -3,6 +3,7 @@ package transfercmd
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,17 +28,26 @@ type copyOptions struct {
 func NewCopy(a *cmdutil.App) *cobra.Command {
 	var o copyOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: cmdutil.Args(2, 2), ValidArgsFunction: complete.Keys(a),
+		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace or environment", Args: cmdutil.Args(2, 2), ValidArgsFunction: complete.Keys(a),
 		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
 (NS: with the colon). The history is not copied: dsvctl secret move takes it
 along. An interrupted run can be repeated.
 
+In a project, FROM and TO can be the names of environments. Their values are
+compared through their layers, and those that differ go to the last layer of TO.
+
 Nothing is stored if the target has another value for a key. --missing adds only
 the keys that it lacks, and --only and --except choose keys. --update replaces
 values, and asks first when you copy a whole namespace at a terminal.`,
-		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy shop/staging: shop/prod: --missing\n" +
+		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy staging prod --missing\n" +
 			"  dsvctl secret copy shop/staging: shop/prod: --only 'MAIL_*' --update",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if o.missing && o.update {
+			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
+		}
+		if a.IsEnvironment(list[0]) || a.IsEnvironment(list[1]) {
+			return o.promote(cmd, a, c, list[0], list[1])
+		}
 		from, whole := strings.CutSuffix(list[0], ":")
 		to, sameKeys := strings.CutSuffix(list[1], ":")
 		if whole && !sameKeys || o.recursive && !whole || from == "" || to == "" {
@@ -47,14 +57,13 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 			return err
 		}
 		switch {
-		case o.missing && o.update:
-			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
 		case o.recursive && copiesIntoItself(from, to):
 			return cmdutil.Usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		case whole:
+			o.Fallbacks = nil
 			return o.copyNamespace(cmd.Context(), a, c, from, to)
 		}
-		source, err := a.Path(from)
+		source, err := o.Path(cmd.Context(), a, c, from)
 		if err = cmp.Or(err, cmdutil.RefuseFlags(cmd, "is for a whole namespace, which ends with a colon", "only", "except")); err != nil {
 			return err
 		}
@@ -73,6 +82,7 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 	secretio.SelectionFlags(cmd, &o.chosen)
 	o.AtFlag(cmd, "the values of that time")
 	o.storeOptions.register(cmd)
+	o.TakesNamedLayers(a, cmd)
 	return cmd
 }
 
@@ -83,7 +93,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 	}
 	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
 	key := to.Key.String()
-	_, kept, err := o.leaveExisting(ctx, target, []string{key})
+	_, kept, err := o.leaveExisting(ctx, a, target, []string{key})
 	if err != nil {
 		return err
 	}
@@ -105,7 +115,7 @@ func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *clie
 		return err
 	}
 	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.Note}
-	names, kept, err := o.leaveExisting(ctx, target, names)
+	names, kept, err := o.leaveExisting(ctx, a, target, names)
 	if err != nil {
 		return err
 	}
@@ -119,12 +129,25 @@ func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *clie
 	return o.storeConfirmed(ctx, a, target, from, all, attrs, kept)
 }
 
-// leaveExisting applies --missing: see [transfer.Target.Missing].
-func (o *copyOptions) leaveExisting(ctx context.Context, target transfer.Target, names []string) ([]string, []dsv.Reference, error) {
+// leaveExisting applies --missing: see [transfer.Target.Missing]. A named environment also has what its lower layers give.
+func (o *copyOptions) leaveExisting(ctx context.Context, a *cmdutil.App, target transfer.Target, names []string) ([]string, []dsv.Reference, error) {
 	if !o.missing {
 		return names, nil, nil
 	}
+	inherited, err := inheritedBy(ctx, a, target, names)
+	if err != nil {
+		return nil, nil, err
+	}
+	var fromBelow []dsv.Reference
+	names = slices.DeleteFunc(names, func(name string) bool {
+		p, found := inherited[name]
+		if found {
+			fromBelow = append(fromBelow, dsv.Reference{Reference: p.String(), State: "kept"})
+		}
+		return found
+	})
 	names, kept, err := target.Missing(ctx, names)
+	kept = append(kept, fromBelow...)
 	if len(kept) > 0 {
 		target.Note("leaving %s in %s alone", output.Pluralize(len(kept), "secret"), target.Namespace)
 	}

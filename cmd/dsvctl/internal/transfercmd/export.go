@@ -40,12 +40,14 @@ secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
 output, or YAML with -o yaml. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
---format writes any format of dsvctl env render, whatever the file's name.
+--format writes any format of dsvctl env render, whatever the file's name. The
+lines of the format sh begin with export, so that a shell can eval them.
 
-With -n A,B, each secret comes from the last namespace that has it.
+In an environment of a project, or with -n A,B, each secret comes from the last
+layer that has it.
 
 An export is not a backup: it has no history and is not encrypted.`,
-		Example: "  dsvctl secret export -n shop/dev .env\n  dsvctl secret export -n shop/prod --format k8s:shop - | kubectl apply -f -",
+		Example: "  dsvctl secret export -n shop/dev .env\n  dsvctl secret export -e prod --format k8s:shop - | kubectl apply -f -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to := list[0]
 		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
@@ -69,6 +71,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 		if err != nil {
 			return err
 		}
+		secretio.NoteOrigins(a, o.Origins)
 		if dated := all.CountDated(attrs); dated > 0 && !o.withMetadata {
 			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Pluralize(dated, "secret"))
 		}
@@ -129,6 +132,7 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 	if err != nil {
 		return err
 	}
+	secretio.NoteOrigins(a, o.Origins)
 	text, err := all.EncodeEnv(dialect)
 	if err != nil {
 		return err

@@ -26,6 +26,8 @@ import (
 type storeOptions struct {
 	update, dryRun bool
 	question       prompt.Question
+
+	overriding []string // describes the values of lower layers that new secrets replace
 }
 
 func (o *storeOptions) register(cmd *cobra.Command) {
@@ -43,19 +45,30 @@ func (o *storeOptions) storeAll(
 
 // apply stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
 func (o *storeOptions) apply(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
-	if !o.dryRun {
+	var hidden map[string]string
+	if o.dryRun {
+		hidden = secretio.NotePlannedOverrides(ctx, a, c, plan.Rows...)
+	} else {
 		if err := plan.Store(ctx); err != nil {
 			return err
 		}
 		secretio.NoteOverrides(ctx, a, c, plan.Rows...)
 	}
-	rows := slices.Concat(plan.Rows, kept)
+	type row struct {
+		dsv.Reference
+		Overrides string `json:"overrides,omitempty"` // the lower layer whose value it would hide
+	}
+	rows := lists.Map(slices.Concat(plan.Rows, kept), func(r dsv.Reference) row { return row{r, hidden[r.Reference]} })
 	return a.Print(map[string]any{"secrets": rows}, func(w io.Writer) {
 		if !o.dryRun { // The notes have shown the result.
 			return
 		}
 		for _, r := range rows {
-			output.Row(w, r.State, r.Reference)
+			cells := []string{r.State, r.Reference.Reference}
+			if r.Overrides != "" {
+				cells = append(cells, "overrides "+r.Overrides)
+			}
+			output.Row(w, cells...)
 		}
 	})
 }
@@ -70,11 +83,12 @@ func (o *storeOptions) storeConfirmed(
 		return err
 	}
 	replaced := replacedBy(plan)
-	if len(replaced) == 0 || !o.question.IsDue() {
+	lines := slices.Concat(replaced, o.overriding)
+	if len(lines) == 0 || !o.question.IsDue() {
 		return o.apply(ctx, a, target.Client, plan, kept)
 	}
-	a.Note("%s", strings.Join(replaced, "\n"))
-	if err := o.question.Ask(to, "this replaces %s in %s", output.Pluralize(len(replaced), "value"), a.ClusterName()); err != nil {
+	a.Note("%s", strings.Join(lines, "\n"))
+	if err := o.question.Ask(to, "this replaces %s in %s", output.Pluralize(len(lines), "value"), a.ClusterName()); err != nil {
 		return err
 	}
 	target.Note = func(string, ...any) {} // The first check has given the warnings.

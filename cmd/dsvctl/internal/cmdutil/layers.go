@@ -1,0 +1,91 @@
+package cmdutil
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/project"
+)
+
+// StackOf returns the environment in which ns overrides other layers, or the zero Environment. It prefers the one that
+// the command has selected, and looks at the others in the same cluster too.
+func (p *projectSettings) StackOf(ns string) project.Environment {
+	if p.unaccepted != "" {
+		return project.Environment{}
+	}
+	for _, e := range append(project.Environments{p.selected}, p.Project.Stacks()...) {
+		if slices.Index(e.Namespaces, ns) > 0 && p.SharesCluster(e) {
+			return e
+		}
+	}
+	return project.Environment{}
+}
+
+// LayersBelow returns the namespaces that ns overrides in the project.
+func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
+	layers := p.StackOf(ns).Namespaces
+	return lists.FilterMap(layers[:max(slices.Index(layers, ns), 0)], func(name string) (dsv.Namespace, bool) {
+		layer, err := dsv.ParseNamespace(name)
+		return layer, err == nil
+	})
+}
+
+// UsersOf returns the named environments of this cluster that have ns among their layers.
+func (p *projectSettings) UsersOf(ns string) []string {
+	return lists.FilterMap(p.Project.Environments, func(e project.Environment) (string, bool) {
+		return e.Name, slices.Contains(e.Namespaces, ns) && p.SharesCluster(e)
+	})
+}
+
+// sharingOf says who else is affected by a change in a lower layer.
+func (p *projectSettings) sharingOf(ns string) string {
+	if users := p.UsersOf(ns); len(users) > 1 {
+		return ns + " is shared by the environments " + strings.Join(users, ", ") + ", so a change there affects them all"
+	}
+	return ns + " may be shared with other environments, such as production, so a change there affects them too"
+}
+
+// hintOfLayers says what the layers of the project mean for an error about a secret, or returns "".
+func (p *projectSettings) hintOfLayers(e *dsv.Error) string {
+	ns, _, isSecret := strings.Cut(e.Path, ":")
+	below := lists.Map(p.LayersBelow(ns), dsv.Namespace.String)
+	hasReadAll := p.Environment != "" && e.Op == "get"
+	switch {
+	case !isSecret || p.Layers == nil:
+		return ""
+	case e.Code == dsv.CodeNotFound && len(below) > 0 && !hasReadAll:
+		return "this looked only in " + ns + ", and the project may take the secret from a lower layer\n" +
+			strings.Join(lists.Map(below, p.sharingOf), "\n")
+	case slices.Contains(p.Layers[:len(p.Layers)-1], ns) && e.Kind != dsv.KindDenied:
+		return p.sharingOf(ns)
+	}
+	return ""
+}
+
+// NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces.
+func (a *App) NoteDroppedLayers() {
+	s := &a.Settings
+	if !s.explicit || s.unaccepted != "" {
+		return
+	}
+	given := lists.Map(s.Namespaces(), BareNamespace)
+	own := given[len(given)-1]
+	stack := s.StackOf(own)
+	if stack.Own() == "" && a.Flags.Namespace != "" && !slices.Contains(s.selected.Namespaces, own) {
+		stack = s.selected
+	}
+	dropped := lists.FilterMap(stack.Namespaces, func(ns string) (string, bool) {
+		return ns, ns != stack.Own() && !slices.Contains(given, ns)
+	})
+	switch {
+	case len(dropped) == 0:
+	case stack.Name != "" && stack.Own() == own:
+		a.Note("note: this leaves out %s, which the environment %s has below %s: give -e %[2]s for all its layers",
+			strings.Join(dropped, ", "), stack.Name, own)
+	default:
+		a.Note("note: this leaves out %s, which the project has below %s: to keep that, give -n %s",
+			strings.Join(dropped, ", "), stack.Own(), strings.Join(append(dropped, given...), ","))
+	}
+}

@@ -1,0 +1,135 @@
+package cmdutil
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/cli/project"
+)
+
+// chooseEnvironment selects the environment of -e, of DSV_ENVIRONMENT, or else the project's default. Its error stops
+// every command that needs a cluster. Outside of a project with environments, the variable stops only the commands that
+// need a namespace, since a program of dsvctl run inherits it wherever it goes.
+func (p *projectSettings) chooseEnvironment(flags Options, variable string) error {
+	name := cmp.Or(flags.environment, variable)
+	p.isChosen = name != ""
+	p.selected, p.unknown = p.findEnvironment(name)
+	switch {
+	case flags.environment != "" && flags.Namespace != "":
+		return Usage("-e and -n both say where the secrets are: give one of the two")
+	case flags.environment != "":
+		return p.unknown
+	case p.unknown == nil:
+		return nil
+	}
+	p.unknown = Usage("DSV_ENVIRONMENT: " + p.unknown.Error())
+	if len(p.Project.Environments) > 0 && p.unaccepted == "" {
+		return p.unknown
+	}
+	return nil
+}
+
+// findEnvironment returns an environment of the project of this directory, or the default for "".
+func (p *projectSettings) findEnvironment(name string) (project.Environment, error) {
+	switch {
+	case name == "":
+	case p.unaccepted != "":
+		return project.Environment{}, fmt.Errorf("the environment %.80q is not known, since %s is not accepted: %s",
+			name, p.unaccepted, project.HowToAccept(p.unaccepted))
+	case p.Project.Path == "":
+		return project.Environment{}, fmt.Errorf("the environment %.80q is not known, since this directory is in no project: see dsvctl setup --help", name)
+	}
+	return p.Project.Environment(name)
+}
+
+// chooseNamespace returns the command's namespace, and sets its layers. variable is DSV_NAMESPACE, and usual the
+// namespace of the context or of config.yaml.
+func (p *projectSettings) chooseNamespace(flags Options, variable, usual string) string {
+	given := flags.Namespace
+	if !p.isChosen {
+		given = cmp.Or(given, variable)
+	}
+	p.explicit = given != ""
+	own := p.selected.Own()
+	switch {
+	case p.explicit:
+		return given
+	case p.unknown != nil, p.unaccepted != "" && cmp.Or(own, usual) != "":
+		return withheldNamespace
+	case own == "":
+		return usual
+	}
+	p.Layers = p.selected.Namespaces
+	p.Environment = p.selected.Name
+	return own
+}
+
+// ProjectContext returns the context that the project file names for this command, or "".
+func (p *projectSettings) ProjectContext() string { return p.ContextOf(p.selected) }
+
+// ContextOf returns the context that the project file names for an environment, or "".
+func (p *projectSettings) ContextOf(e project.Environment) string {
+	return cmp.Or(e.Context, p.Project.Context)
+}
+
+// SharesCluster reports whether an environment of the project lies in the cluster of this command.
+func (p *projectSettings) SharesCluster(e project.Environment) bool {
+	return p.ContextOf(e) == p.ProjectContext()
+}
+
+// childEnvironment returns the DSV_ENVIRONMENT that keeps a nested dsvctl from falling back to the default.
+func (p *projectSettings) childEnvironment() string {
+	if !p.isChosen {
+		return ""
+	}
+	return p.selected.Name
+}
+
+// noteOverriddenEnvironment says where a variable and the project's environment disagree, and which of them counts.
+func noteOverriddenEnvironment(a *App) {
+	s := &a.Settings
+	switch {
+	case a.Getenv("DSV_NAMESPACE") == "" || a.Flags.Namespace != "" || a.Flags.environment != "" || s.selected.Own() == "":
+	case s.isChosen:
+		a.Note("note: DSV_ENVIRONMENT overrides DSV_NAMESPACE")
+	default:
+		a.Note("note: DSV_NAMESPACE overrides the namespaces of %s: unset it to use those", s.Project.Path)
+	}
+	own := s.selected.Context
+	if own != "" && a.Flags.context == "" && s.Context.Name != "" && s.Context.Name != own {
+		a.Note("note: the environment %s names the context %s, but DSV_CONTEXT sends this command to %s", s.selected.Name, own, s.Context.Name)
+	}
+}
+
+// IsEnvironment reports whether an argument names an environment of the project. Under -n, none does.
+func (a *App) IsEnvironment(arg string) bool {
+	_, err := a.Settings.findEnvironment(arg)
+	return arg != "" && err == nil && a.Flags.Namespace == ""
+}
+
+// InEnvironment returns the app and the client for an environment that an argument names. c is the command's own
+// client, which serves the environments of its cluster. Any other gets only the credentials of its own context.
+func (a *App) InEnvironment(c *client.Client, name string) (*App, *client.Client, error) {
+	e, err := a.Settings.findEnvironment(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	other := new(*a)
+	if !a.Settings.SharesCluster(e) {
+		if other, err = a.inContext(a.Settings.ContextOf(e), "", ""); err != nil {
+			return nil, nil, fmt.Errorf("the environment %s is in another cluster: %w", name, err)
+		}
+		other.Settings.Context.Name = other.Settings.PinnedBy
+		if c, err = other.Client(); err != nil {
+			return nil, nil, err
+		}
+	}
+	s := &other.Settings
+	s.Output = a.Settings.Output
+	s.projectSettings = a.Settings.projectSettings
+	s.selected = e
+	s.isChosen = true
+	s.Namespace = s.chooseNamespace(Options{}, "", "")
+	return other, c, nil
+}
