@@ -99,6 +99,9 @@ func (it *item) masked(f *File) []byte {
 // checkAmbiguity checks a value that is about to be moved out of the file, after which nobody can check its line again.
 // If readers disagree about the value, the result is a fault. If literal resolves the ambiguity, it is a note instead.
 func (f *File) checkAmbiguity(it *item, read parsedValue, literal bool) (faults, notes []dsv.Fault) {
+	if f.isAsExported(it, read) {
+		return nil, nil
+	}
 	raw := it.value.of(f.text)
 	ambiguities := f.ambiguities(it, read)
 	if it.quote == '"' && anyEscape.Match(raw) && !isDocument(read.value) {
@@ -239,4 +242,14 @@ func (f *File) explainReading(it *item, read parsedValue, d *dialect) string {
 		return ". The program gets the first, which single quotes make clear"
 	}
 	return ". The program gets the first"
+}
+
+// ExportHeading is the first line of an exported file whose quoted values would otherwise be ambiguous. It says who has
+// written them, and so which reading is meant.
+const ExportHeading = "# Exported by dsvctl. This line tells dsvctl secret import how to read the quoted values."
+
+// isAsExported reports whether a value still has a form in which an export writes it.
+func (f *File) isAsExported(it *item, read parsedValue) bool {
+	hasHeading := bytes.HasPrefix(bytes.TrimPrefix(f.text, []byte(bom)), []byte(ExportHeading))
+	return hasHeading && it.quote != 0 && !read.expands()
 }

@@ -1,6 +1,8 @@
 package transfer
 
 import (
+	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -19,6 +21,32 @@ func TestEachDialectTakesANamespace(t *testing.T) {
 		text, err := all.EncodeEnv(dialect)
 		if err != nil || !strings.Contains(string(text), want) || !strings.Contains(string(text), "PORT") {
 			t.Errorf("%s: %q, %v", name, text, err)
+		}
+	}
+}
+
+func TestImportReadsAnExportedEnvFile(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	const letters = "aZn7'\"$`\\#{}!~ ;&=\n\t"
+	for range 3000 {
+		password := make([]byte, 1+random.IntN(12))
+		for i := range password {
+			password[i] = letters[random.IntN(len(letters))]
+		}
+		text, err := Secrets{"PW": dsv.SecretOf(password), "Z": dsv.SecretOf([]byte("z"))}.EncodeEnv(dotenv.Dialect{})
+		if err != nil {
+			t.Fatalf("%q: %v", password, err)
+		}
+		if got, err := importDotenv(string(text), io.Discard); err != nil || got["PW"] != string(password) {
+			t.Fatalf("%q is exported as %q, which gives %q, %v", password, text, got, err)
+		}
+	}
+}
+
+func TestExportHeadingExcusesNoOtherLine(t *testing.T) {
+	for _, line := range []string{"A=a#b", `A="a$b"`} {
+		if got, err := importDotenv(dotenv.ExportHeading+"\n"+line, io.Discard); err == nil {
+			t.Errorf("%s gives %q, although no export writes it", line, got)
 		}
 	}
 }
