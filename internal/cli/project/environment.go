@@ -149,3 +149,10 @@ func (f File) Environment(name string) (Environment, error) {
 	}
 	return e, fmt.Errorf("there is no environment %.80q in %s, only %s", name, f.Path, strings.Join(f.Environments.Names(), ", "))
 }
+
+// PersonalFiles returns the names of all personal files, each once.
+func (s Settings) PersonalFiles() []string {
+	names := append(lists.Map(s.Environments, func(e Environment) string { return e.PersonalFile }), s.PersonalFile)
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
+}

@@ -31,6 +31,8 @@ type Move struct {
 	// Plan sets these.
 	Secrets        []*MovedSecret
 	Warnings       []string // what will be different under the new names
+	Costs          []string // what is lost in access and history; unlike Warnings, it stops no script
+	LosesReaders   bool     // somebody may read an old name, and not the new one
 	ReadersUnknown bool     // the Observer could not query who gains access
 
 	numRotationRecords int // how many of the first Secrets are rotation records that move with their secrets
@@ -56,6 +58,7 @@ func (m *Move) Plan(ctx context.Context) error {
 	if isMissing && m.noteMovedRotationRecords(ctx) {
 		m.Secrets = nil
 		m.Warnings = nil
+		m.Costs = nil
 		return nil
 	}
 	return err
@@ -89,16 +92,14 @@ func (m *Move) check(ctx context.Context, secrets []*MovedSecret) error {
 	if err := m.checkTarget(ctx, secrets); err != nil {
 		return err
 	}
-	for _, check := range []moveStep{m.checkRights, m.inspect} {
-		faults, err := collectFaults(ctx, m.Note, "checked", secrets, check)
-		if err != nil {
-			return err
-		}
-		if len(faults) > 0 {
-			return refusal(faults, "nothing was moved")
-		}
+	if faults := m.missingRights(ctx, secrets); len(faults) > 0 {
+		return refusal(faults, "nothing was moved")
 	}
-	return nil
+	faults, err := collectFaults(ctx, m.Note, "checked", secrets, m.inspect)
+	if err == nil && len(faults) > 0 {
+		return refusal(faults, "nothing was moved")
+	}
+	return err
 }
 
 func (m *Move) findSecrets(ctx context.Context) error {
@@ -114,7 +115,7 @@ func (m *Move) findSecrets(ctx context.Context) error {
 		return nil
 	}
 	if err := requireListAll(m.Rights, m.From.NS, m.Below); err != nil {
-		return err
+		return m.withRightsOnNamespaces(err)
 	}
 	if m.Below {
 		if err := protection.CheckNoneHidden(ctx, m.Client, source.Namespace); err != nil {
@@ -158,13 +159,6 @@ func (m *Move) checkTarget(ctx context.Context, secrets []*MovedSecret) error {
 	return nil
 }
 
-func (m *Move) checkRights(_ context.Context, s *MovedSecret) (*dsv.Fault, error) {
-	if fault := requireVerbs(m.Rights, auth.Read|auth.History|auth.Destroy, s.From); fault != nil {
-		return fault, nil
-	}
-	return requireVerbs(m.Rights, auth.Read|auth.History|auth.Import, s.Path), nil
-}
-
 // inspect loads the history of a secret, and checks both its old and its new name.
 func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err error) {
 	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
@@ -188,14 +182,7 @@ func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err e
 	if secret, isRecord := attachment.SecretOf(s.From, s.History.Labels); isRecord && requireVerbs(m.Rights, auth.Read, secret) != nil {
 		return faultOf(s.From, dsv.CodeDenied, "has the passwords of %s, which this token may not read", secret), nil
 	}
-	verbs := auth.Import
-	if s.History.Limits.MaxVersions != 0 {
-		verbs |= auth.Destroy
-	}
-	if len(s.History.Versions) == 0 {
-		verbs |= auth.Update
-	}
-	if fault := requireVerbs(m.Rights, verbs, s.Path); fault != nil {
+	if fault := requireVerbs(m.Rights, verbsToReceive(s.History), s.Path); fault != nil {
 		return fault, nil
 	}
 	return s.inspectTarget(ctx)

@@ -2,6 +2,8 @@ package transfer
 
 import (
 	"context"
+	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -11,37 +13,53 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
 
-// warnOfReaders names each token and binding that may read a new name and not the old one. Rules are about names, so
+// warnOfReaders names each token and binding that may read a new name and not the old one, or the other way round. Rules are about names, so
 // even a new key in the same namespace can take a secret out of an exception.
 func (m *Move) warnOfReaders(ctx context.Context) error {
 	if !m.mayObserve(ctx) {
 		m.ReadersUnknown = true
-		m.Note("note: rules and their exceptions stay with the old name. Telling who gains access needs an ordinary token with the observe right")
+		m.Note("note: rules and their exceptions stay with the old name. Telling who gains or loses access needs an ordinary token with the observe right")
 		return nil
 	}
 	var mu sync.Mutex
 	gained := map[*MovedSecret][]string{}
+	lost := map[*MovedSecret][]string{}
 	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.numRotationRecords:], func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
-		readers, err := m.newReaders(ctx, s)
+		before, after, err := m.readersAround(ctx, s)
 		mu.Lock()
 		defer mu.Unlock()
-		gained[s] = readers
+		gained[s] = addedReaders(before, after)
+		lost[s] = addedReaders(after, before)
 		return nil, err
 	})
 	if err != nil {
 		return err
 	}
+	for reader, names := range m.byReader(gained) {
+		m.warn("%s gains access to %s, with all versions. If that is not meant, first change the rule that dsvctl access who shows", reader, names)
+	}
+	for reader, names := range m.byReader(lost) {
+		m.LosesReaders = true
+		m.Costs = append(m.Costs, fmt.Sprintf("%s loses access to %s. If it needs that, first grant it the new name", reader, names))
+	}
+	return nil
+}
+
+// byReader yields each of the readers in order, with some of the new names of its secrets.
+func (m *Move) byReader(readers map[*MovedSecret][]string) iter.Seq2[string, string] {
 	secrets := map[string][]*migrate.Secret{}
 	for _, s := range m.Secrets {
-		for _, reader := range gained[s] {
+		for _, reader := range readers[s] {
 			secrets[reader] = append(secrets[reader], &s.Secret)
 		}
 	}
-	for _, reader := range slices.Sorted(maps.Keys(secrets)) {
-		m.warn("%s gains access to %s, with all versions. If that is not meant, first change the rule that dsvctl access who shows",
-			reader, sampleNames(secrets[reader], func(*migrate.Secret) bool { return true }))
+	return func(yield func(string, string) bool) {
+		for _, reader := range slices.Sorted(maps.Keys(secrets)) {
+			if !yield(reader, sampleNames(secrets[reader], func(*migrate.Secret) bool { return true })) {
+				return
+			}
+		}
 	}
-	return nil
 }
 
 func (m *Move) mayObserve(ctx context.Context) bool {
@@ -52,16 +70,14 @@ func (m *Move) mayObserve(ctx context.Context) bool {
 	return err == nil && auth.CallerWith(me.Rules).AllowObserve() == nil
 }
 
-func (m *Move) newReaders(ctx context.Context, s *MovedSecret) (names []string, _ error) {
-	before, err := m.Observer.Who(ctx, s.From)
+// readersAround returns who may read the old and the new name of a secret.
+func (m *Move) readersAround(ctx context.Context, s *MovedSecret) (before, after map[reader]bool, _ error) {
+	old, err := m.Observer.Who(ctx, s.From)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	after, err := m.Observer.Who(ctx, s.Path)
-	if err != nil {
-		return nil, err
-	}
-	return addedReaders(readersOf(before), readersOf(after)), nil
+	next, err := m.Observer.Who(ctx, s.Path)
+	return readersOf(old), readersOf(next), err
 }
 
 // reader is a token, or those logins of a binding that meet a condition.

@@ -38,6 +38,7 @@ func (m *Move) findWarnings(ctx context.Context) error {
 			m.warn("%s is the rotation record of %s, whose rights will no longer guard its passwords", s.From, secret)
 		}
 	}
+	m.Costs = append(m.Costs, m.costInHistory())
 	if err := m.warnOfReaders(ctx); err != nil {
 		return err
 	}
@@ -45,6 +46,16 @@ func (m *Move) findWarnings(ctx context.Context) error {
 		return err
 	}
 	return m.warnOfLimits(ctx)
+}
+
+// costInHistory says what the history and the rollback of namespaces lose. Both go by what has happened under a name.
+func (m *Move) costInHistory() string {
+	if m.movesNamespace() {
+		return fmt.Sprintf("each secret keeps its versions, but the history of the namespaces in %s will begin with this move, "+
+			"and they cannot be rolled back to an earlier time. Single secrets still can", m.To.NS)
+	}
+	return fmt.Sprintf("the secret keeps its versions, but a rollback of all of %s to an earlier time will have to leave it out",
+		strings.Join(slices.Compact([]string{m.From.NS.String(), m.To.NS.String()}), " or "))
 }
 
 // warnOfMounts warns if secrets leave a mount for a namespace with no mount or another KV version.

@@ -25,6 +25,7 @@ type Undeletion struct {
 
 	// Plan sets these.
 	Deletes map[dsv.Path]dsv.LastChange // the delete that each step undoes
+	Latest  time.Time                   // the start of the newest run of deletes, if the steps undo earlier ones too; or else zero
 	Skipped int                         // secrets that are not live, and have no step
 }
 
@@ -56,6 +57,12 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 	if u.Since.IsZero() && len(all) > 0 {
 		all = history.NewestBurst(all)
 		u.Since = all[len(all)-1].At.Time
+	}
+	if burst := history.NewestBurst(all); len(burst) > 0 {
+		start := burst[len(burst)-1].At.Time
+		if slices.ContainsFunc(all, func(d history.Deletion) bool { return d.At.Before(start) && !d.At.Before(u.Since) }) {
+			u.Latest = start
+		}
 	}
 	chosen := map[dsv.Path]dsv.RollbackStep{}
 	for _, d := range all {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,6 +31,9 @@ func auditReaders(a *cmdutil.App) *cobra.Command {
 		f, err := auditFilter(a, flags, p.String())
 		if err != nil {
 			return err
+		}
+		if !strings.Contains(cmd.Flags().Arg(0), ":") {
+			a.NoteLowerLayers()
 		}
 		found, err := c.AuditReads(cmd.Context(), f, dsv.AuditByCaller)
 		if err != nil {

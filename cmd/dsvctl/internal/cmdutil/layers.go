@@ -34,7 +34,7 @@ func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
 
 // UsersOf returns the named environments of this cluster that have ns among their layers.
 func (p *projectSettings) UsersOf(ns string) []string {
-	return lists.FilterMap(p.Project.Environments, func(e project.Environment) (string, bool) {
+	return lists.FilterMap(p.Environments(), func(e project.Environment) (string, bool) {
 		return e.Name, slices.Contains(e.Namespaces, ns) && p.SharesCluster(e)
 	})
 }
@@ -58,10 +58,32 @@ func (p *projectSettings) hintOfLayers(e *dsv.Error) string {
 	case e.Code == dsv.CodeNotFound && len(below) > 0 && !hasReadAll:
 		return "this looked only in " + ns + ", and the project may take the secret from a lower layer\n" +
 			strings.Join(lists.Map(below, p.sharingOf), "\n")
-	case slices.Contains(p.Layers[:len(p.Layers)-1], ns) && e.Kind != dsv.KindDenied:
+	case slices.Contains(p.Layers[:len(p.Layers)-1], ns) && e.Kind != dsv.KindDenied && e.Code != dsv.CodeNotFound:
 		return p.sharingOf(ns)
 	}
 	return ""
+}
+
+// NoteLowerLayers says that a command which has taken its namespace from a named environment looks in no other layer.
+func (a *App) NoteLowerLayers() {
+	if layers := a.Settings.Layers; a.Settings.Environment != "" && len(layers) > 1 {
+		last := len(layers) - 1
+		a.Note("note: this looks only in %s, and not in %s below it", layers[last], strings.Join(layers[:last], ", "))
+	}
+}
+
+// NoteOtherCluster warns if the project has ns only in another cluster than the one to which it sends this command.
+func (a *App) NoteOtherCluster(ns string) {
+	s := &a.Settings
+	if a.Flags.context != "" || s.Context.Name != s.ProjectContext() || len(s.UsersOf(ns)) > 0 {
+		return
+	}
+	for _, e := range s.Environments() {
+		if slices.Contains(e.Namespaces, ns) {
+			a.Note("WARNING: %s belongs to the environment %s, which is in another cluster: give -e %[2]s to go there", ns, e.Name)
+			return
+		}
+	}
 }
 
 // NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces.

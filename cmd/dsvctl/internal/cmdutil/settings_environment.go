@@ -24,7 +24,7 @@ func (p *projectSettings) chooseEnvironment(flags Options, variable string) erro
 		return nil
 	}
 	p.unknown = Usage("DSV_ENVIRONMENT: " + p.unknown.Error())
-	if len(p.Project.Environments) > 0 && p.unaccepted == "" {
+	if len(p.Environments()) > 0 {
 		return p.unknown
 	}
 	return nil
@@ -65,6 +65,14 @@ func (p *projectSettings) chooseNamespace(flags Options, variable, usual string)
 	return own
 }
 
+// Environments returns the named environments of the project of this directory.
+func (p *projectSettings) Environments() project.Environments {
+	if p.unaccepted != "" {
+		return nil
+	}
+	return p.Project.Environments
+}
+
 // ProjectContext returns the context that the project file names for this command, or "".
 func (p *projectSettings) ProjectContext() string { return p.ContextOf(p.selected) }
 
@@ -100,6 +108,14 @@ func noteOverriddenEnvironment(a *App) {
 	if own != "" && a.Flags.context == "" && s.Context.Name != "" && s.Context.Name != own {
 		a.Note("note: the environment %s names the context %s, but DSV_CONTEXT sends this command to %s", s.selected.Name, own, s.Context.Name)
 	}
+}
+
+// FlagNamespace returns the namespace of -n, or the last layer of -e, for a command that takes no default.
+func (a *App) FlagNamespace() string {
+	if a.Flags.environment != "" {
+		return a.Settings.selected.Own()
+	}
+	return a.Flags.Namespace
 }
 
 // IsEnvironment reports whether an argument names an environment of the project. Under -n, none does.

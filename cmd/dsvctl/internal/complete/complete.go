@@ -172,6 +172,6 @@ func Environments(a *cmdutil.App) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
 		a.Stderr = io.Discard
 		_ = a.Load(cmd) // Faulty settings offer no names.
-		return Matching(a.Settings.Project.Environments.Names(), start), cobra.ShellCompDirectiveNoFileComp
+		return Matching(a.Settings.Environments().Names(), start), cobra.ShellCompDirectiveNoFileComp
 	}
 }

@@ -95,8 +95,11 @@ func (s *setupRun) run(ctx context.Context) error {
 	if err := trust.Accept(ctx, f); err != nil {
 		return err
 	}
-	if s.personalFile != "" {
-		s.app.Note("note: keep %s out of git: add it to .gitignore", s.personalFile)
+	if names := f.PersonalFiles(); len(names) > 0 && (s.personalFile != "" || !hasSettings) {
+		s.app.Note("note: keep %s out of git, with a line in .gitignore", strings.Join(names, ", "))
+	}
+	if nearest != "" && nearest != f.Path {
+		s.app.Note("note: this directory is now a project of its own. To change %s instead, delete %s and run this command there", nearest, f.Path)
 	}
 	return s.app.Print(f, func(w io.Writer) { s.rows(w, f) })
 }

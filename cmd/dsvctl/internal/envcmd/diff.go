@@ -119,7 +119,7 @@ func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, c *client.Client
 	}
 	info, err := os.Stat(arg)
 	isFile := err == nil && !info.IsDir()
-	switch known := a.Settings.Project.Environments.Names(); {
+	switch known := a.Settings.Environments().Names(); {
 	case a.IsEnvironment(arg) && !isFile:
 		return environmentSide(a, c, arg)
 	case arg == "-" || !errors.Is(err, fs.ErrNotExist):

@@ -53,6 +53,9 @@ dsvctl's token. If it fails, dsvctl warns and continues.`,
 				return err
 			}
 		}
+		if len(list) == 0 {
+			a.NoteLowerLayers()
+		}
 		return o.watch(cmd.Context(), a, &w)
 	})
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also the namespaces below, including new ones")

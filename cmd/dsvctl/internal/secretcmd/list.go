@@ -73,9 +73,6 @@ secret that they cannot clear, and the exit code is 6 then.
 		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.compromised
-		if ns != "" {
-			flags.Fallbacks = nil
-		}
 		names, err := flags.throughLayers(cmd.Context(), a, c, o)
 		if err != nil {
 			return err

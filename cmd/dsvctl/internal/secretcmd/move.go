@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
@@ -39,7 +41,9 @@ repeated.
 
 The command asks before it moves a whole namespace. It also warns and asks if
 callers would gain access, if limits or mounts would change, or if a rotation is
-affected. Rights, mounts and the limits of a namespace stay with the old name.
+affected. Rights, mounts and the limits of a namespace stay with the old name,
+so it names those who lose access. A namespace cannot be rolled back across a
+move, although each of its secrets can.
 Audit queries follow the secret, and so does its rotation record. Secrets cannot
 be moved out of a locked namespace.
 
@@ -106,13 +110,17 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	for _, warning := range m.Warnings {
 		a.Note("WARNING: %s", warning)
 	}
+	for _, cost := range m.Costs {
+		a.Note("note: %s", cost)
+	}
+	noteAffectedLayers(a, m)
 	count := output.Pluralize(len(m.Secrets), "secret")
 	if o.dryRun {
 		a.Note("would move %s", count)
 		return nil
 	}
-	// Unknown readers stop only an interactive command: a script whose token lacks the verb observe must keep working.
-	if whole || len(m.Warnings) > 0 || m.ReadersUnknown && terminal.Interactive(a.Stdin, a.Stdout) {
+	// Unknown and lost readers stop only an interactive command, since scripts that give no --yes must keep working.
+	if whole || len(m.Warnings) > 0 || (m.ReadersUnknown || m.LosesReaders) && terminal.Interactive(a.Stdin, a.Stdout) {
 		if err := prompt.ConfirmName(ctx, a, fmt.Sprintf("this moves %s in %s", count, a.ClusterName()), source, o.yes); err != nil {
 			return err
 		}
@@ -124,6 +132,26 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	return nil
 }
 
+// noteAffectedLayers names the layers of the project that a move empties, and the shared ones that it changes.
+func noteAffectedLayers(a *cmdutil.App, m *transfer.Move) {
+	if !m.From.Key.IsZero() {
+		for _, ns := range slices.Compact([]dsv.Namespace{m.From.NS, m.To.NS}) {
+			secretio.NoteSharing(a, ns)
+		}
+		return
+	}
+	var emptied []string
+	for _, e := range a.Settings.Project.Stacks() {
+		emptied = append(emptied, lists.FilterMap(e.Namespaces, func(layer string) (string, bool) {
+			isSource := slices.ContainsFunc(m.Secrets, func(s *transfer.MovedSecret) bool { return s.From.NS.String() == layer })
+			return layer, isSource && a.Settings.SharesCluster(e) && !slices.Contains(emptied, layer)
+		})...)
+	}
+	if len(emptied) > 0 {
+		a.Note("note: %s names %s: afterwards, give it the new names with dsvctl setup", a.Settings.Project.Path, strings.Join(emptied, ", "))
+	}
+}
+
 func printMove(a *cmdutil.App, m *transfer.Move) error {
 	type planned struct {
 		From     string `json:"from"`
@@ -133,7 +161,7 @@ func printMove(a *cmdutil.App, m *transfer.Move) error {
 	plan := lists.Map(m.Secrets, func(s *transfer.MovedSecret) planned {
 		return planned{s.From.String(), s.Path.String(), len(s.History.Versions)}
 	})
-	return a.Print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...)}, func(w io.Writer) {
+	return a.Print(map[string]any{"secrets": append([]planned{}, plan...), "warnings": append([]string{}, m.Warnings...), "costs": append([]string{}, m.Costs...)}, func(w io.Writer) {
 		output.Row(w, "FROM", "TO", "VERSIONS")
 		for _, p := range plan {
 			output.Row(w, p.From, p.To, strconv.Itoa(p.Versions))

@@ -25,6 +25,7 @@ func secretDelete(a *cmdutil.App) *cobra.Command {
 		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret delete shop/dev:OLD_KEY\n  dsvctl secret delete -r shop/dev: --dry-run",
 	}, printChanged(a, "deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		secretio.NoteSharing(a, p.NS)
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
@@ -48,9 +49,9 @@ func secretUndelete(a *cmdutil.App) *cobra.Command {
 		Long: `Bring the last version of a deleted or expired secret back.
 
 With -r, bring back what was deleted in and below a namespace since the time of
---since. Without that flag, list the latest series of deletes by one caller, and
-ask before restoring them. Expired, destroyed and stolen values stay as they
-are. That needs the list, history and undelete rights.`,
+--since. Without that flag, list the latest series of deletes by one caller. At a
+terminal, ask before restoring them. Expired, destroyed and stolen values stay
+as they are. That needs the list, history and undelete rights.`,
 		Example: "  dsvctl secret undelete shop/prod:STRIPE_KEY\n  dsvctl secret undelete -r shop/prod: --since 1h",
 	}, printChanged(a, "undeleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.TTL = expires.after
@@ -164,6 +165,7 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 
 // confirmLossOf is [prompt.ConfirmLoss] for one secret. It returns the offset from before its question.
 func confirmLossOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
+	secretio.NoteSharing(a, p.NS)
 	promptedAt, err := offsetIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
 	if err != nil {
 		return promptedAt, err

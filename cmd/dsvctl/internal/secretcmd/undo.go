@@ -17,7 +17,9 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -118,6 +120,14 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 	if u.Skipped > 0 {
 		a.Note("note: this leaves out %s that other deletes, a destroy or an expiry have ended", output.Pluralize(u.Skipped, "secret"))
 	}
+	if !u.Latest.IsZero() {
+		a.Note("WARNING: this undoes several separate deletes, and a rollback may have made some of them on purpose. "+
+			"For only the latest: %s", followUp(cmd, "undelete -r %s: --since %s", name, dsv.Time{Time: u.Latest}))
+	}
+	revived := lists.FilterMap(u.Steps, func(s transfer.Step) (dsv.Reference, bool) {
+		return dsv.Reference{Reference: s.Path.String()}, s.Op != nil
+	})
+	secretio.NotePlannedOverrides(ctx, a, u.Client, revived...)
 	count := output.Pluralize(len(u.Writes()), "secret")
 	switch {
 	case len(u.Writes()) == 0:
@@ -127,7 +137,8 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 		a.Note("would undelete %s", count)
 		return nil
 	}
-	if err := prompt.ConfirmName(ctx, a, "this undeletes "+count+" in "+a.ClusterName(), name, o.yes || !o.since.IsZero()); err != nil {
+	isScript := !o.since.IsZero() && !terminal.Interactive(a.Stdin, a.Stdout) // With --since, scripts need no --yes.
+	if err := prompt.ConfirmName(ctx, a, "this undeletes "+count+" in "+a.ClusterName(), name, o.yes || isScript); err != nil {
 		return err
 	}
 	if err := u.Run(ctx); err != nil {

@@ -1,6 +1,7 @@
 package secretio
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -20,18 +21,24 @@ import (
 // own, and the others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
 func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
+		a.NoteOtherCluster(a.Settings.Namespace)
 		a.NoteDroppedLayers()
 		return o.UseLayers(a)
 	}
 }
 
 // TakesNamedLayers is like TakesLayers, except that the layers of a project count only if they have a name. Scripts in
-// the other projects rely on the command to look in the last layer alone.
+// the other projects rely on the command to look in the last layer alone. A first argument with NS: has no layers.
 func (o *ReadOptions) TakesNamedLayers(a *cmdutil.App, cmd *cobra.Command) {
-	cmd.PreRunE = func(*cobra.Command, []string) error {
+	cmd.PreRunE = func(_ *cobra.Command, list []string) error {
+		if ns, _, isNamed := strings.Cut(cmp.Or(list...), ":"); isNamed && ns != "" {
+			a.NoteOtherCluster(ns)
+			return nil
+		}
 		if a.Settings.Layers != nil && a.Settings.Environment == "" {
 			return nil
 		}
+		a.NoteOtherCluster(a.Settings.Namespace)
 		if a.Settings.StackOf(a.Settings.Namespace).Name != "" {
 			a.NoteDroppedLayers()
 		}

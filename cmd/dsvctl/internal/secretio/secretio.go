@@ -22,6 +22,7 @@ func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *clie
 		if err != nil {
 			return err
 		}
+		a.NoteOtherCluster(p.NS.String())
 		return run(cmd, c, p)
 	})
 }

@@ -60,7 +60,6 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		case o.recursive && copiesIntoItself(from, to):
 			return cmdutil.Usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		case whole:
-			o.Fallbacks = nil
 			return o.copyNamespace(cmd.Context(), a, c, from, to)
 		}
 		source, err := o.Path(cmd.Context(), a, c, from)

@@ -148,7 +148,7 @@ func (o *importOptions) namespace(a *cmdutil.App, from string) (_ string, err er
 	case legacy && !o.history: // Read as a folder, it would import the nodes' keys and stores.
 		return "", cmdutil.Usage(from + " is a directory of release 0.1: give --history to import its secrets")
 	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
-		a.Settings.Namespace = cmp.Or(a.Flags.Namespace, "/")
+		a.Settings.Namespace = cmp.Or(a.FlagNamespace(), "/")
 	case o.sourceToken != "":
 		return "", cmdutil.Usage("--source-token-file is for the directory of a cluster of release 0.1, or for dsv:CONTEXT")
 	}

@@ -50,7 +50,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 		Source:      source,
 		Target:      c,
 		From:        tree,
-		To:          strings.Trim(cmp.Or(a.Flags.Namespace, tree), "/"), // A default must not move a cluster below one namespace.
+		To:          strings.Trim(cmp.Or(a.FlagNamespace(), tree), "/"), // A default must not move a cluster below one namespace.
 		Except:      o.except,
 		Revive:      o.sync.revive,
 		DropDeleted: o.sync.dropDeleted,

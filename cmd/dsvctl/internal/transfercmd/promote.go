@@ -99,7 +99,7 @@ func (o *copyOptions) singleSource(cmd *cobra.Command, a *cmdutil.App, c *client
 		_, err = c.Head(cmd.Context(), p, &dsv.ReadOptions{At: o.At.Time})
 	}
 	if dsv.CodeOf(err) == dsv.CodeNotFound && !strings.Contains(arg, ":") {
-		known := strings.Join(a.Settings.Project.Environments.Names(), ", ")
+		known := strings.Join(a.Settings.Environments().Names(), ", ")
 		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, arg+" is no secret, and none of the environments "+known)
 	}
 	if err != nil {
