@@ -27,7 +27,7 @@ var withoutJSON = map[string]string{
 // irreversible has the commands that can do what cannot be undone, or replace many values.
 var irreversible = []string{
 	"secret destroy", "secret purge", "secret move", "secret copy", "secret import", "secret limits", "ns limits", "mount delete",
-	"role delete", "issuer delete", "binding delete", "access apply", "token revoke", "protect", "rotate init",
+	"role update", "role delete", "issuer delete", "binding delete", "access apply", "token revoke", "protect", "rotate init",
 	"member remove", "member replace", "nodes new-key", "operator replace", "certs authority remove",
 	"log rebuild", "log move", "log upgrade",
 }

@@ -52,6 +52,9 @@ func (n policyKind) command(a *cmdutil.App) *cobra.Command {
 		cmd.ValidArgsFunction = complete.Argument(a, complete.ItemNames(n.name))
 	}
 	update.Example += " " + n.sampleFlags
+	if n.name == auth.RoleType {
+		addRuleFlags(update)
+	}
 	commands = append(commands, n.put(a, create), n.list(a))
 	if n.extra != nil {
 		commands = append(commands, n.extra(a))
@@ -63,9 +66,17 @@ func (n policyKind) command(a *cmdutil.App) *cobra.Command {
 func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cmdutil.Args(1, 1)
 	spec := n.flags(cmd.Flags())
+	var q prompt.Question
+	if n.name == auth.RoleType && cmd.Name() == "update" {
+		q.Register(a, cmd)
+	}
 	return signing.Command(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
 			return cmdutil.Usage("--url is empty: give the claim iss of the issuer's JWTs") // The default may be a public issuer.
+		}
+		added, _ := cmd.Flags().GetStringArray("add-rule") // Only role update has that flag.
+		if len(added) > 0 {
+			spec = &roleFlags{rules: added}
 		}
 		item, err := spec.Item(list[0])
 		if err != nil {
@@ -78,6 +89,11 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 				return err
 			}
 		}
+		if len(added) > 0 {
+			if item, err = addRules(cmd.Context(), a, last, item); err != nil {
+				return err
+			}
+		}
 		if n.name == auth.BindingType && others == nil {
 			others, _ = signing.PolicyItems(cmd.Context(), a) // Creating a binding must work without a token that can list roles.
 		}
@@ -87,6 +103,9 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 			return err
 		}
 		warnOfChange(a, others, item)
+		if err := confirmLostRules(&q, change); err != nil {
+			return err
+		}
 		return applyChanges(cmd.Context(), a, c, change)
 	})
 }
