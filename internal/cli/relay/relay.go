@@ -39,6 +39,14 @@ var (
 	errTooLarge  = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the request is incomplete, or larger than 8 MiB")
 )
 
+// Environment is a named environment of the project in which the console was started. Only a tab that is signed in
+// learns of it.
+type Environment struct {
+	Name      string   `json:"name"`
+	Layers    []string `json:"layers"`
+	Elsewhere bool     `json:"elsewhere,omitempty"` // it is in another cluster, which this relay does not reach
+}
+
 // Relay is an http.Handler. It is safe for concurrent use.
 type Relay struct {
 	host     string
@@ -48,8 +56,9 @@ type Relay struct {
 	sessions *sessions
 }
 
-// New returns a Relay that browsers reach at host, such as "127.0.0.1:8080". The pages show name as that of the cluster.
-func New(host, name string, cluster *client.Client) *Relay {
+// New returns a Relay that browsers reach at host, such as "127.0.0.1:8080". The pages show name as that of the cluster,
+// and compare the environments through their layers.
+func New(host, name string, cluster *client.Client, environments ...Environment) *Relay {
 	rl := &Relay{
 		host:     host,
 		cluster:  cluster,
@@ -62,6 +71,10 @@ func New(host, name string, cluster *client.Client) *Relay {
 	rl.mux.HandleFunc("POST /session", rl.signIn)
 	rl.mux.HandleFunc("DELETE /session", rl.signOut)
 	routes := maps.Clone(forwarded)
+	routes["GET /environments"] = func(*client.Client, *http.Request, []byte) (response, error) {
+		body, err := json.Marshal(map[string]any{"environments": append([]Environment{}, environments...)})
+		return response{status: http.StatusOK, body: body}, err
+	}
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
 	}

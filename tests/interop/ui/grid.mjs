@@ -8,13 +8,17 @@ import {
   get,
   inDays,
   inspect,
+  open,
+  project,
   put,
   row,
   see,
   settled,
   signedIn,
+  startRelay,
   type,
   valueReads,
+  visit,
 } from "./harness.mjs";
 
 test("the grid shows what is missing, and copies it with its form, dates and labels", async (t) => {
@@ -119,4 +123,36 @@ test("the grid calls no key missing that the caller may not list", async (t) => 
   await type(page, "Add a namespace", "forbidden");
   await click(page, "Add");
   await see(row(page, "ABSENT"), "no access");
+});
+
+test("in a project, the grid compares its environments through their layers", async (t) => {
+  await put("cafe/base", { MAPS_KEY: "maps", DB_PASSWORD: "shared", MAIL_KEY: "mail" });
+  await put("cafe/staging", { DB_PASSWORD: "staging", NEW_FLAG: "on", MAIL_KEY: "override" });
+  await put("cafe/staging", { MAIL_KEY: null });
+  await put("cafe/prod", { DB_PASSWORD: "prod" });
+  ctl("ns limits cafe/prod --no-destroy");
+  const { cwd, variables } = project(t, "-e staging -n cafe/base,cafe/staging", "-e prod -n cafe/base,cafe/prod");
+  const page = await open(t, await startRelay(t, variables, cwd).nextLink());
+  await see(page, "Sign out");
+  await visit(page, "compare");
+  await see(page, "1 missing");
+  assert.deepEqual(await page.locator("th a").allTextContents(), ["staging", "prod"]);
+  assert.deepEqual(await page.locator("th:has(.badge)").allTextContents(), ["prod locked"]);
+  assert.equal(await row(page, "MAIL_KEY").getByText("from cafe/base, shared by staging, prod").count(), 2);
+  await click(page, "Read and compare values");
+  await see(row(page, "DB_PASSWORD"), "different");
+  await see(row(page, "MAPS_KEY").locator(".chips"), "shared");
+  await inspect(page, "grid-layers");
+
+  await click(page, "Copy missing to cafe/prod");
+  await click(page, "Copy 1 secret");
+  await see(page, "Copied 1 secret");
+  assert.equal((await get("cafe/prod", "NEW_FLAG")).text, "on");
+  assert.equal(await get("cafe/base", "NEW_FLAG"), null);
+  assert.equal(await get("cafe/prod", "MAPS_KEY"), null);
+
+  await visit(page, "secrets?namespace=cafe/prod");
+  await see(page.locator("h1"), "locked");
+  await page.getByRole("link", { name: "Compare", exact: true }).last().click();
+  await see(page, "4 present");
 });

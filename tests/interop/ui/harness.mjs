@@ -1,8 +1,9 @@
 // Gives the tests a browser, dsvctl and the API. main.go describes the cluster in the environment.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
 import { createInterface } from "node:readline";
 import { after } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -33,6 +34,15 @@ after(() => Promise.all([browser.close(), api.dispose()]));
 
 export const ctl = (line, ...more) =>
   execFileSync(dsvctl, [...line.split(" "), ...more], { encoding: "utf8", stdio: "pipe" }).trim();
+
+/** Runs lines of dsvctl setup in a new directory. Returns that, and the variables under which it is accepted. */
+export function project(t, ...lines) {
+  const cwd = mkdtempSync(`${tmpdir()}/dsv-project-`);
+  t.after(() => rmSync(cwd, { recursive: true }));
+  const variables = { XDG_STATE_HOME: `${cwd}/state` };
+  for (const line of lines) execFileSync(dsvctl, ["setup", ...line.split(" ")], { cwd, env: { ...env, ...variables } });
+  return { cwd, variables };
+}
 
 const namespaceURL = (namespace) => `${nodes[1]}/v1/ns/${encodeURIComponent(namespace)}`;
 
@@ -85,8 +95,8 @@ export async function signedIn(t, route, as = token, node = nodes[0]) {
 }
 
 /** Starts dsvctl ui. Its "browser" is cat, and so opens nothing. */
-export function startRelay(t, more = {}) {
-  const child = spawn(dsvctl, ["ui"], { env: { ...env, BROWSER: "cat", ...more } });
+export function startRelay(t, more = {}, cwd = undefined) {
+  const child = spawn(dsvctl, ["ui"], { cwd, env: { ...env, BROWSER: "cat", ...more } });
   t.after(() => child.kill());
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   return { child, nextLink: async () => (await lines.next()).value };

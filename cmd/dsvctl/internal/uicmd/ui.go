@@ -20,6 +20,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/project"
 	"github.com/dsvault/dsv/internal/cli/relay"
 	"github.com/dsvault/dsv/internal/cli/run"
 )
@@ -40,6 +42,8 @@ func New(a *cmdutil.App) *cobra.Command {
 in the program that BROWSER names. dsvctl passes the console's requests on to
 any node that answers. So the browser needs neither your token nor the
 cluster's CA.
+
+In a project, the page Compare shows its environments through their layers.
 
 With an end-to-end context it shows and edits protected secrets, and no node sees
 a value. The audit log, tokens and the cluster's state need an ordinary context.
@@ -64,7 +68,10 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		return fmt.Errorf("cannot serve the console; choose another --port: %w", err)
 	}
 	defer listener.Close()
-	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c)
+	environments := lists.Map(u.app.Settings.Environments(), func(e project.Environment) relay.Environment {
+		return relay.Environment{Name: e.Name, Layers: e.Namespaces, Elsewhere: !u.app.Settings.SharesCluster(e)}
+	})
+	console := relay.New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c, environments...)
 	link := console.NewLink()
 	u.app.Waiting.Stop()
 	u.app.Note("The console acts as %s in %s.", me.Name, u.app.ClusterName())

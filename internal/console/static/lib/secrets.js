@@ -76,6 +76,18 @@ export async function liveSecrets(namespace, signal) {
   return new Map([...(await secretsByKey(namespace, signal))].filter(([, name]) => isLive(name)));
 }
 
+/** Reads listed secrets, which may lie in several namespaces. @param {Name[]} names @param {AbortSignal} signal */
+export async function readListed(names, signal) {
+  const reads = [...Map.groupBy(names, (name) => name.namespace)].map(([namespace, group]) =>
+    readMany(
+      namespace,
+      group.map((name) => name.key),
+      signal,
+    ),
+  );
+  return (await Promise.all(reads)).flat();
+}
+
 /** Returns the limits in effect, or none if the caller may not know them. @param {string} namespace @returns {Promise<Limits>} */
 export async function limitsOf(namespace) {
   try {

@@ -3,6 +3,7 @@
 /**
  * @typedef {{authorization_url: string, token_url: string, client_id: string, scopes?: string[]}} Provider
  * @typedef {{cluster?: string, relay?: boolean, end_to_end?: boolean, provider?: Provider}} Settings
+ * @typedef {{name: string, layers: string[], elsewhere?: boolean}} Environment
  * @typedef {{prefix: string, verbs: string[]}} Rule
  * @typedef {{caller: string, name: string, role?: string, roles?: string[], issuer?: string, binding?: string,
  *   bindings?: string[], rules: Rule[], expires: ?string, protected?: string[]}} Identity

@@ -189,3 +189,11 @@ export function table(columns, items, cells, step = ROWS_AT_ONCE) {
   );
   return div("table", h("table", {}, head, body), more);
 }
+
+export function lockBadge() {
+  return h(
+    "span",
+    { class: "badge plain", title: "No version in this namespace can be destroyed or purged." },
+    "locked",
+  );
+}

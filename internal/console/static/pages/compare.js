@@ -5,6 +5,7 @@ import { div, h } from "../lib/dom.js";
 import { environmentsAround, environmentsByParent } from "../lib/environments.js";
 import { form, namespaceChoices, namespaceInput, submit } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
+import { ownLayer, projectEnvironments } from "../lib/project.js";
 import { go } from "../lib/routes.js";
 import { listNamespaces } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
@@ -14,20 +15,38 @@ import { grid } from "./grid.js";
 
 const MAX_COLUMNS = 8;
 
-/** The address names the namespaces as a list, as left and right, or as those around one. @param {Visit} visit */
+/** @param {string} parent */
+const isInOrBelow = (parent) => (/** @type {string} */ namespace) => `${namespace}/`.startsWith(`${parent}/`);
+
+/**
+ * The address names the namespaces as a list, as left and right, or as those around one. Without any, a project shows
+ * its environments.
+ * @param {Visit} visit
+ */
 export function comparePage({ query: { namespaces = "", left, right, around }, signal }) {
   const top = heading("Compare", "Keys by environments: see what is missing, and which values they share.");
   if (!may("list")) return [top, div("card", needs("list"))];
   const named = [...new Set([left, right, ...namespaces.split(",")].filter(Boolean))];
   async function load() {
-    const { chosen, omitted } = around
-      ? environmentsAround(around, await listNamespaces(signal, false), MAX_COLUMNS)
-      : { chosen: named.slice(0, MAX_COLUMNS), omitted: named.length - MAX_COLUMNS };
+    const all = await projectEnvironments(signal);
+    const environments = all.filter((environment) => !environment.elsewhere);
+    const isInProject = around ? environments.some(({ layers }) => layers.some(isInOrBelow(around))) : !named.length;
+    const wanted = isInProject ? [...new Set(environments.map(ownLayer))] : named;
+    const { chosen, omitted } =
+      around && !isInProject
+        ? environmentsAround(around, await listNamespaces(signal, false), MAX_COLUMNS)
+        : { chosen: wanted.slice(0, MAX_COLUMNS), omitted: wanted.length - MAX_COLUMNS };
+    const elsewhere = isInProject ? all.filter((environment) => environment.elsewhere) : [];
     return [
-      div("card", chooser(chosen, signal), omitted > 0 && muted(`${plural(omitted, "more namespace")} did not fit.`)),
       div(
         "card",
-        deferred(() => (chosen.length > 0 ? grid(chosen, signal) : applications(signal))),
+        chooser(chosen, signal),
+        omitted > 0 && muted(`${plural(omitted, "more namespace")} did not fit.`),
+        elsewhere.map(({ name }) => muted(`${name} is in another cluster. To see it, run dsvctl ui -e ${name}.`)),
+      ),
+      div(
+        "card",
+        deferred(() => (chosen.length > 0 ? grid(chosen, environments, signal) : applications(signal))),
       ),
     ];
   }

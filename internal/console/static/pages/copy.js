@@ -17,7 +17,8 @@ import {
   select,
   submit,
 } from "../lib/forms.js";
-import { isLive, limitsOf, readMany, secretsByKey, writeInBatches } from "../lib/secrets.js";
+import { secretsThrough } from "../lib/project.js";
+import { isLive, limitsOf, readListed, secretsByKey, writeInBatches } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { plural, showName, someOf, spellNamespace } from "../lib/text.js";
 import { button, deadlines, labelBadges, muted, notice, table, toast } from "../lib/widgets.js";
@@ -25,7 +26,8 @@ import { openCreator } from "./editor.js";
 
 /** @param {Column} source @param {Column} target @param {string} key */
 export function copyable(source, target, key) {
-  return isLive(source.names.get(key)) && may("read", source.namespace, key) && may("create", target.namespace, key);
+  const name = source.names.get(key);
+  return isLive(name) && may("read", name?.namespace, key) && may("create", target.namespace, key);
 }
 
 /** Asks where to copy secrets to. @param {string} namespace @param {Name[]} names @param {() => unknown} done @param {AbortSignal} signal */
@@ -110,8 +112,11 @@ export async function openCopier(columns, target, keys, done, signal) {
   async function copy() {
     const source = sources[from.selectedIndex];
     const [found, names] = await Promise.all([
-      readMany(source.namespace, [...chosen], signal),
-      secretsByKey(source.namespace, signal),
+      readListed(
+        [...chosen].flatMap((key) => source.names.get(key) ?? []),
+        signal,
+      ),
+      secretsThrough(source.environment?.layers ?? [source.namespace], signal),
     ]);
     const operations = found.map((secret) => creation({ ...secret, labels: names.get(secret.key)?.labels }, limits));
     try {
@@ -133,7 +138,7 @@ export async function openCopier(columns, target, keys, done, signal) {
 
   function enterInstead() {
     closeDialog();
-    return openCreator(target.namespace, keys[0], done, sources[from.selectedIndex].namespace);
+    return openCreator(target.namespace, keys[0], done, sources[from.selectedIndex].names.get(keys[0])?.namespace);
   }
 
   offer();

@@ -1,26 +1,42 @@
 // The grid of keys by namespaces. Values are compared or shown only on request.
 
-/** @import {Name} from "../lib/types.js" */
+/** @import {Environment, Name} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
 import { div, fill, h } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
-import { MAX_BATCH, isLive, readMany, secretsByKey } from "../lib/secrets.js";
+import { ownLayer, secretsThrough } from "../lib/project.js";
+import { MAX_BATCH, isLive, limitsOf, readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { contains, number, showName, showPath } from "../lib/text.js";
-import { badge, button, emptyState, failure, link, muted, secretLink, table, whileBusy } from "../lib/widgets.js";
+import {
+  badge,
+  button,
+  emptyState,
+  failure,
+  link,
+  lockBadge,
+  muted,
+  secretLink,
+  table,
+  whileBusy,
+} from "../lib/widgets.js";
 import { copyable, openCopier } from "./copy.js";
 import { editButton, openCreator } from "./editor.js";
 import { inlineViewer } from "./value.js";
 
-/** One namespace, with its deleted secrets too. @typedef {{namespace: string, names: Map<string, Name>}} Column */
+/**
+ * One namespace, with its deleted secrets too. If it is the last layer of an environment, it also has the secrets that
+ * the other layers give.
+ * @typedef {{namespace: string, names: Map<string, Name>, environment?: Environment, locked?: boolean}} Column
+ */
 /** Equal values have the same letter, by namespace. @typedef {{key: string, letters: Map<string, string>}} Row */
 
 /** @type {Record<string, Tone>} */
 const TONES = { missing: "bad", shared: "warn", different: "plain", present: "plain" };
 
-/** @param {string[]} namespaces @param {AbortSignal} signal */
-export async function grid(namespaces, signal) {
-  let { columns, rows } = await loadGrid(namespaces, signal);
+/** @param {string[]} namespaces @param {Environment[]} environments @param {AbortSignal} signal */
+export async function grid(namespaces, environments, signal) {
+  let { columns, rows } = await loadGrid(namespaces, environments, signal);
   if (rows.length === 0) return emptyState("No secrets that you may list", "Check the names of the namespaces.");
   const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: show });
   const onlyDifferences = input({ type: "checkbox", onchange: show });
@@ -55,13 +71,15 @@ export async function grid(namespaces, signal) {
       .filter((row) => !onlyShared.checked || isShared(row));
     fill(body, table(["Key", ...namespaces.map(showName), "Result"], shown, cells));
     const heads = body.querySelectorAll("th");
-    for (const [i, namespace] of namespaces.entries())
-      fill(heads[i + 1], link(showName(namespace), "secrets", { namespace }, "name"));
+    for (const [i, { namespace, environment, locked }] of columns.entries()) {
+      const title = link(environment?.name ?? showName(namespace), "secrets", { namespace }, "name");
+      fill(heads[i + 1], title, locked && [" ", lockBadge()]);
+    }
   }
 
   function refresh() {
     async function load() {
-      ({ columns, rows } = await loadGrid(namespaces, signal));
+      ({ columns, rows } = await loadGrid(namespaces, environments, signal));
       show();
       body.focus({ preventScroll: true });
     }
@@ -91,14 +109,30 @@ export async function grid(namespaces, signal) {
   function cell({ key, letters }, column) {
     if (lacks(column, key)) return gap(column, key);
     const name = column.names.get(key);
-    if (!name) return muted("no access");
+    if (!name || !isLive(name)) return muted("no access");
     const title = showPath(name);
     const viewer = may("read", name.namespace, key) ? inlineViewer(name, title, signal) : undefined;
-    const tools = div("tools", viewer?.buttons, editButton(name, title, signal, refresh));
+    const isInherited = name.namespace !== column.namespace;
+    const editor = isInherited ? overrider(column, key) : editButton(name, title, signal, refresh);
+    const tools = div("tools", viewer?.buttons, editor);
     return [
-      div("cell", secretLink(name, `v${name.version}`), letterBadge(letters, name.namespace), tools),
+      div("cell", secretLink(name, `v${name.version}`), letterBadge(letters, column.namespace), tools),
+      isInherited && muted(origin(name.namespace)),
       viewer?.display,
     ];
+  }
+
+  /** An edit would change the value for all environments that share it. @param {Column} column @param {string} key */
+  function overrider({ namespace }, key) {
+    const adder = button("Override", () => openCreator(namespace, key, refresh), "small");
+    adder.ariaLabel = `Override ${showPath({ namespace, key })}`;
+    return may("create", namespace, key) && adder;
+  }
+
+  /** @param {string} layer */
+  function origin(layer) {
+    const users = environments.filter(({ layers }) => layers.includes(layer)).map(({ name }) => name);
+    return `from ${showName(layer)}` + (users.length > 1 ? `, shared by ${users.join(", ")}` : "");
   }
 
   /** @param {Column} target @param {string} key */
@@ -145,11 +179,20 @@ export async function grid(namespaces, signal) {
   ];
 }
 
-/** @param {string[]} namespaces @param {AbortSignal} signal @returns {Promise<{columns: Column[], rows: Row[]}>} */
-async function loadGrid(namespaces, signal) {
+/**
+ * @param {string[]} namespaces @param {Environment[]} environments @param {AbortSignal} signal
+ * @returns {Promise<{columns: Column[], rows: Row[]}>}
+ */
+async function loadGrid(namespaces, environments, signal) {
   /** @param {string} namespace @returns {Promise<Column>} */
   async function loadColumn(namespace) {
-    return { namespace, names: may("list", namespace) ? await secretsByKey(namespace, signal) : new Map() };
+    const environment = environments.find((other) => ownLayer(other) === namespace);
+    if (!may("list", namespace)) return { namespace, environment, names: new Map() };
+    const [names, limits] = await Promise.all([
+      secretsThrough(environment?.layers ?? [namespace], signal),
+      limitsOf(namespace),
+    ]);
+    return { namespace, environment, names, locked: limits.no_destroy };
   }
   const columns = await Promise.all(namespaces.map(loadColumn));
   const names = columns.flatMap((column) => [...column.names.values()]);
@@ -158,7 +201,10 @@ async function loadGrid(namespaces, signal) {
 }
 
 /** A key that the caller may not list can exist all the same. @param {Column} column @param {string} key */
-const lacks = ({ namespace, names }, key) => !isLive(names.get(key)) && may("list", namespace, key);
+function lacks({ namespace, names, environment }, key) {
+  const layers = environment?.layers ?? [namespace];
+  return !isLive(names.get(key)) && layers.every((layer) => may("list", layer, key));
+}
 
 /** @param {Row} row @param {Column[]} columns */
 const isMissing = ({ key }, columns) => columns.some((column) => lacks(column, key));
@@ -188,22 +234,21 @@ function letterBadge(letters, namespace) {
 /** Gives the rows their letters. It reads no value that has no other to compare with. @param {Row[]} rows @param {Column[]} columns @param {AbortSignal} signal */
 async function compareValues(rows, columns, signal) {
   /** @param {Column} column @param {string} key */
-  const readable = ({ namespace, names }, key) => isLive(names.get(key)) && may("read", namespace, key);
+  const readable = ({ names }, key) => isLive(names.get(key)) && may("read", names.get(key)?.namespace, key);
   const shared = rows
     .map((row) => row.key)
     .filter((key) => columns.filter((column) => readable(column, key)).length > 1);
-  const reads = columns.map((column) =>
-    readMany(
-      column.namespace,
-      shared.filter((key) => readable(column, key)),
-      signal,
-    ),
-  );
-  const byKey = Map.groupBy((await Promise.all(reads)).flat(), (found) => found.key);
+  /** @param {Column} column */
+  async function read(column) {
+    const names = shared.filter((key) => readable(column, key)).flatMap((key) => column.names.get(key) ?? []);
+    const found = await readListed(names, signal);
+    return found.map(({ key, value }) => ({ key, value, column: column.namespace }));
+  }
+  const byKey = Map.groupBy((await Promise.all(columns.map(read))).flat(), (found) => found.key);
   for (const row of rows) {
     const all = byKey.get(row.key) ?? [];
     const distinct = [...new Set(all.map((found) => found.value))];
-    row.letters = new Map(all.map((found) => [found.namespace, letterOf(distinct.indexOf(found.value))]));
+    row.letters = new Map(all.map((found) => [found.column, letterOf(distinct.indexOf(found.value))]));
   }
 }
 

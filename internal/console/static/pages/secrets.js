@@ -4,10 +4,22 @@
 import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { go } from "../lib/routes.js";
-import { listNamespaces, listWithChanges } from "../lib/secrets.js";
+import { limitsOf, listNamespaces, listWithChanges } from "../lib/secrets.js";
 import { isProtected, may, session } from "../lib/session.js";
 import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
-import { button, card, command, deferred, emptyState, failure, heading, link, muted, table } from "../lib/widgets.js";
+import {
+  button,
+  card,
+  command,
+  deferred,
+  emptyState,
+  failure,
+  heading,
+  link,
+  lockBadge,
+  muted,
+  table,
+} from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
 import { protectedNotice } from "./protected.js";
 import { matches, secretList } from "./secret-list.js";
@@ -30,6 +42,7 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   );
   if (!may("list")) return [top, isProtected(namespace) ? protectedNotice(namespace) : openByName(namespace)];
 
+  if (here && !isProtected(here)) showLock(top, here);
   const namespaces = listNamespaces(signal);
   const overview = () =>
     deferred(async () => namespacesBelow(namespace, await namespaces.catch(() => listNamespaces(signal))));
@@ -48,6 +61,12 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   if (namespace) top.firstElementChild?.after(foldWhenNarrow(side));
   top.classList.add("namespace");
   return [top, div("browser", side, content)];
+}
+
+/** Adds a badge to the heading of a locked namespace. @param {HTMLElement} top @param {string} namespace */
+async function showLock(top, namespace) {
+  const limits = await limitsOf(namespace).catch(() => null); // The list reports a failure.
+  if (limits?.no_destroy) top.querySelector("h1")?.append(" ", lockBadge());
 }
 
 /** Hides the sidebar where it would push the secrets down, and returns the button that shows it. @param {HTMLElement} side */
