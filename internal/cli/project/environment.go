@@ -3,6 +3,7 @@ package project
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -45,7 +46,7 @@ func (e Environment) check() error {
 			return fmt.Errorf("%.80q: %v", name, err)
 		}
 	}
-	if !isInside(e.PersonalFile) {
+	if !isInside(e.PersonalFile) || filepath.Base(e.PersonalFile) == "-" { // That name would stand for standard input.
 		return errors.New("the personal file must be a path inside the project's directory, like .env.personal")
 	}
 	return nil

@@ -77,6 +77,9 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 		added, _ := cmd.Flags().GetStringArray("add-rule") // Only role update has that flag.
 		if len(added) > 0 {
 			spec = &roleFlags{rules: added}
+			if err := signing.KeepOrdinaryToken(a); err != nil {
+				return err
+			}
 		}
 		item, err := spec.Item(list[0])
 		if err != nil {

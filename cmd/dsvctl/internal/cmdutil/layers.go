@@ -64,6 +64,16 @@ func (p *projectSettings) hintOfLayers(e *dsv.Error) string {
 	return ""
 }
 
+// hintOfTemplate says how to store the secrets that a template lacks in a named environment, or returns "".
+func (p *projectSettings) hintOfTemplate(e *dsv.Error) string {
+	isMissing := func(f dsv.Fault) bool { return f.Code == dsv.CodeNotFound && f.Line > 0 }
+	if p.Environment == "" || !slices.ContainsFunc(e.Faults, isMissing) {
+		return ""
+	}
+	secret := "-e " + p.Environment + " KEY"
+	return "check the names, or store what is missing: dsvctl secret put " + secret + "\nif a secret was deleted: dsvctl secret undelete " + secret
+}
+
 // NoteLowerLayers says that a command which has taken its namespace from a named environment looks in no other layer.
 func (a *App) NoteLowerLayers() {
 	if layers := a.Settings.Layers; a.Settings.Environment != "" && len(layers) > 1 {
@@ -75,11 +85,11 @@ func (a *App) NoteLowerLayers() {
 // NoteOtherCluster warns if the project has ns only in another cluster than the one to which it sends this command.
 func (a *App) NoteOtherCluster(ns string) {
 	s := &a.Settings
-	if a.Flags.context != "" || s.Context.Name != s.ProjectContext() || len(s.UsersOf(ns)) > 0 {
+	if a.Flags.context != "" || s.Context.Name == "" || len(s.UsersOf(ns)) > 0 {
 		return
 	}
 	for _, e := range s.Environments() {
-		if slices.Contains(e.Namespaces, ns) {
+		if slices.Contains(e.Namespaces, ns) && s.ContextOf(e) != s.Context.Name {
 			a.Note("WARNING: %s belongs to the environment %s, which is in another cluster: give -e %[2]s to go there", ns, e.Name)
 			return
 		}

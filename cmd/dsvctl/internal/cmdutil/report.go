@@ -69,7 +69,7 @@ func (a *App) Report(ctx context.Context, err error) int {
 	if h := a.Settings.hintOfLayers(e); h != "" {
 		a.Note("%s", h)
 	}
-	if h := cmp.Or(hintOfMode(a, e), hint(e)); h != "" {
+	if h := cmp.Or(hintOfMode(a, e), a.Settings.hintOfTemplate(e), hint(e)); h != "" {
 		a.Note("%s", h)
 	}
 	return code

@@ -96,13 +96,19 @@ func (p *projectSettings) TemplateOf(list []string) (string, error) {
 	return name, err
 }
 
-// PersonalFile returns the path of the file in which the developer overrides variables, or "" if there is none.
+// PersonalFile returns the path of the file in which the developer overrides variables, or "" if there is none. The
+// path is relative, since every run names it.
 func (p *projectSettings) PersonalFile() (string, error) {
-	switch {
-	case p.unaccepted != "": // This directory belongs to another project.
+	if p.unaccepted != "" { // This directory belongs to another project.
 		return "", nil
-	case p.Layers == nil:
-		return p.Project.PersonalPath(project.Environment{})
 	}
-	return p.Project.PersonalPath(p.selected)
+	var inEffect project.Environment
+	if p.Layers != nil {
+		inEffect = p.selected
+	}
+	path, err := p.Project.PersonalPath(inEffect)
+	if err != nil || path == "" {
+		return "", err
+	}
+	return filepath.Rel(p.workDir, path)
 }

@@ -187,7 +187,7 @@ func (side diffSide) read(ctx context.Context, at cmdutil.Instant, mayMiss func(
 		got.values, got.missed, err = envplan.Values(ctx, side.client, a.Note, side.file, mayMiss)
 		got.layers = secretio.OriginsOf(side.file)
 	}
-	if a.Settings.Environment == "" || side.file == nil && len(side.fallbacks) == 0 {
+	if a.Settings.Environment == "" || len(a.Settings.Layers) < 2 || side.file == nil && len(side.fallbacks) == 0 {
 		got.layers = nil
 	}
 	return got, err

@@ -186,6 +186,16 @@ func (r *runner) load(ctx context.Context, a *cmdutil.App) error {
 	return err
 }
 
+// neededKeys returns the keys that a program without a template needs. It returns nil for all, also if an overlay makes
+// a variable of --only of others, which may or may not be secrets.
+func (r *runner) neededKeys() []string {
+	usesOthers := func(e *resolve.File) bool { return len(e.Parsed.Needs(r.only)) > len(r.only) }
+	if slices.ContainsFunc(r.overlays, usesOthers) {
+		return nil
+	}
+	return r.only
+}
+
 // namespaceFile returns the file of a program without a template. It has the secrets of names, or all if there is none.
 func (r *runner) namespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, names []string, passed *resolve.File) (*resolve.File, error) {
 	e, err := r.NamespaceFileAfter(ctx, a, c, names, passed)
@@ -201,7 +211,7 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 	e = r.template
 	fetch := func(ctx context.Context) (_ resolve.Answer, err error) {
 		if r.template == nil { // The namespace may have other secrets by now.
-			if e, err = r.namespaceFile(ctx, a, c, r.only, passed); err != nil {
+			if e, err = r.namespaceFile(ctx, a, c, r.neededKeys(), passed); err != nil {
 				return resolve.Answer{}, err
 			}
 		}
@@ -210,10 +220,7 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 	}
 	restore := func(earlier resolve.Answer) (err error) {
 		if r.template == nil {
-			names := earlier.Names
-			if r.only != nil {
-				names = r.only
-			}
+			names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier.Names, r.only))))
 			if e, err = r.namespaceFile(ctx, a, c, names, nil); err != nil {
 				return err
 			}

@@ -91,6 +91,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 		return err
 	}
 	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
+	a.NoteOtherCluster(target.Namespace)
 	key := to.Key.String()
 	_, kept, err := o.leaveExisting(ctx, a, target, []string{key})
 	if err != nil {

@@ -160,6 +160,9 @@ func (o *copyOptions) compareInherited(
 		found.Value.Wipe()
 	}
 	if len(faults) > 0 {
+		if _, err := target.Check(ctx, from, all, nil); err != nil { // The user must know all that --update would replace.
+			faults = append(faults, dsv.AsError(err).Faults...)
+		}
 		return nil, dotenv.Refusal(from, faults)
 	}
 	if len(all) == 0 && len(same) > 0 {
