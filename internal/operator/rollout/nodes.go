@@ -47,8 +47,8 @@ func AskNodes(ctx context.Context, d *setup.Directory, tokenFile string) Views {
 	return views
 }
 
-// checkHealthy fails unless every node answers, and calls the cluster healthy.
-func (vs Views) checkHealthy() error {
+// CheckHealthy fails unless every node answers, and calls the cluster healthy.
+func (vs Views) CheckHealthy() error {
 	for _, v := range vs {
 		if v.Err == nil && v.State != dsv.Healthy {
 			return fmt.Errorf("the cluster is %s: %s", strings.ToUpper(v.State), strings.Join(v.Why[:min(len(v.Why), 1)], ""))
@@ -124,7 +124,7 @@ func (vs Views) level() int {
 // describe says in a few lines how the cluster is doing, and which versions its nodes run.
 func (vs Views) describe() string {
 	text := "The cluster is HEALTHY."
-	if err := vs.checkHealthy(); err != nil {
+	if err := vs.CheckHealthy(); err != nil {
 		text = fmt.Sprintf("Now %v.", err)
 	}
 	var versions []string
@@ -152,7 +152,7 @@ func (u *Update) awaitSettled(ctx context.Context, stopping dsv.NodeID) error {
 	var reason error
 	for {
 		now := u.AskNodes(ctx)
-		err := cmp.Or(now.checkHealthy(), now.checkKeepers(), now.checkMayStop(stopping))
+		err := cmp.Or(now.CheckHealthy(), now.checkKeepers(), now.checkMayStop(stopping))
 		switch {
 		case err != nil:
 			goodSince = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/rollout"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -86,11 +87,22 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	stage, _ := r.OwnKafka(io.Discard).Stage()
 	startedAll := len(named) == 0 && !in.NoStart && !in.dryRun
 	if err == nil && startedAll && stage == setup.InService {
-		r.Out = in.app.Steps()
-		r.PrintBackupWarnings()
-		r.Printf("\n%s", rollout.Checklist(r))
+		in.printOpenItems(ctx, r, update)
 	}
 	return err
+}
+
+// printOpenItems says what is left to do on a cluster in service.
+func (in *remoteInstall) printOpenItems(ctx context.Context, r *setup.Directory, update *rollout.Update) {
+	r.Out = in.app.Steps()
+	hasAwaitedHealth := in.updates() || update.Stage != setup.InService
+	if !hasAwaitedHealth { // This may be the repetition of a run that has waited in vain.
+		if err := update.AskNodes(ctx).CheckHealthy(); err != nil {
+			r.Printf("WARNING: all is installed, but %s\nIf processes are only starting, dsvctl status soon says HEALTHY.", output.Sanitize(err.Error()))
+		}
+	}
+	r.PrintBackupWarnings()
+	r.Printf("\n%s", rollout.Checklist(r))
 }
 
 func (in *remoteInstall) runOnBrokers(ctx context.Context, update *rollout.Update, hosts []string) error {
