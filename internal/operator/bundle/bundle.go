@@ -71,6 +71,8 @@ type Manifest struct {
 	// BackupJob is the job that backs up the machine's node, or nil. It is no folder of the archive, since release 0.5
 	// refuses unknown folders and skips unknown keys.
 	BackupJob *BackupJob `yaml:"backup_job,omitempty"`
+	// Earlier has the SettingsSums of the machine's earlier bundles from the same directory.
+	Earlier []string `yaml:"earlier,omitempty"`
 }
 
 // ValidName reports whether a bundle can have a file of this name.

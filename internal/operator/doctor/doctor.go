@@ -105,6 +105,9 @@ func Machine(ctx context.Context, m *machine.Machine) (Report, error) {
 		probes = append(probes, serviceProbe(m, bundle.Node, cfg.Node.DataDir))
 		probes = append(probes, nodeProbes(cfg, err)...)
 	}
+	if m.Live && m.Enabled(ctx, machine.BackupTimer) {
+		probes = append(probes, backupJobProbe(m))
+	}
 	if m.Folder(bundle.Keeper) != "" {
 		probes = append(probes, serviceProbe(m, bundle.Keeper, ""), keeperProbe(m))
 	}

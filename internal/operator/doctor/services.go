@@ -43,6 +43,17 @@ func serviceProbe(m *machine.Machine, role bundle.Role, dataDir string) probe {
 	}
 }
 
+// backupJobProbe checks the last run of the backup job. It only warns, since that also fails while its node restarts.
+func backupJobProbe(m *machine.Machine) probe {
+	return func(ctx context.Context) []Result {
+		unit := strings.Replace(machine.BackupService, "@", "@due", 1)
+		if _, err := m.Run(ctx, "systemctl", "is-failed", unit); err == nil {
+			return []Result{Services.warn("the last run of the backup job has failed").advise("See journalctl -u %s", unit)}
+		}
+		return []Result{Services.ok("%s is enabled", machine.BackupTimer)}
+	}
+}
+
 // firstUnreadable returns dir or an entry of it whose mode keeps the user out, or "".
 func firstUnreadable(dir string, user machine.Owner) string {
 	paths := []string{dir}

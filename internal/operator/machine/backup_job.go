@@ -39,8 +39,7 @@ const (
 	jobCredentialsFile = jobFolder + "/credentials.env"
 )
 
-// writeBackupJob gives the installed node its backup job, or removes the job if it is nil. The job's files always
-// follow the bundle, since nobody edits them.
+// writeBackupJob gives the installed node its backup job, or removes the job if it is nil.
 func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) error {
 	if job == nil {
 		return m.removeBackupJob(ctx)
@@ -71,8 +70,7 @@ func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) err
 	if err := identity.WriteAtomic(m.Path(jobCredentialsFile), []byte(job.Credentials), 0o600); err != nil {
 		return err
 	}
-	settings := fmt.Appendf(nil, "# Written by dsvctl install, from the topology.\nNODE=%s\nOUT=%s\nKEEP=%s\n", cfg.Node.ID, job.Place, job.Keep)
-	if err := m.writePublic(m.Path(jobSettingsFile), settings); err != nil {
+	if err := m.writePublic(m.Path(jobSettingsFile), job.Settings(cfg.Node.ID)); err != nil {
 		return err
 	}
 	if err := m.writeJobUnits(); err != nil {

@@ -125,14 +125,7 @@ func (c *change) write(owner Owner) error {
 		}
 	}
 	// Unchanged files are written too, which corrects their owners and modes.
-	if err := writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner); err != nil {
-		return err
-	}
-	settings := settingsOf(c.role)
-	if c.files[settings] == nil || slices.Contains(c.kept, settings) {
-		return nil
-	}
-	return writeOwned(filepath.Join(c.dir, deliveredFile), []byte(sumOf(c.files[settings])), owner)
+	return writeFolder(c.dir, c.files, c.installed[bundle.KeyFile], owner)
 }
 
 // writeFolder writes files into dir. oldKey is the TLS key there, if any. As with identity.WriteFiles, the key file

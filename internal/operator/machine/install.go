@@ -58,12 +58,21 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 	if err != nil {
 		return err
 	}
+	job, err := m.planJob(b, o.Replace)
+	if err != nil {
+		return err
+	}
 	for _, c := range changes {
 		if err := m.apply(ctx, c, b.Manifest); err != nil {
 			return err
 		}
 	}
-	jobErr := m.writeBackupJob(ctx, b.BackupJob) // A faulty place for backups does not hold up the processes.
+	var jobErr error // A faulty place for backups does not hold up the processes.
+	if job.Kept {
+		jobErr = m.renewBackupJob()
+	} else {
+		jobErr = m.writeBackupJob(ctx, b.BackupJob)
+	}
 	if m.Live {
 		if _, err := m.Run(ctx, "systemctl", "daemon-reload"); err != nil {
 			return err
@@ -138,7 +147,7 @@ func (m *Machine) plan(b *bundle.Bundle, replace []string) ([]*change, error) {
 func checkReplace(changes []*change, replace []string) error {
 	for _, word := range replace {
 		isFile := slices.ContainsFunc(changes, func(c *change) bool { return c.files[word] != nil })
-		if !isFile && word != ReplaceNone && word != ReplaceCertificates {
+		if !isFile && !slices.Contains([]string{ReplaceNone, ReplaceCertificates, ReplaceBackups}, word) {
 			return refusal("the bundle has no file %s, which --replace names", word)
 		}
 	}

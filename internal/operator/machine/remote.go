@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
+	"errors"
 	"io"
 	"os"
 	"path"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
@@ -107,6 +109,27 @@ func (s SSH) TrySettings(ctx context.Context, t Trial, own bool) error {
 // Restart returns once the old process has ended and the new one has begun.
 func (s SSH) Restart(ctx context.Context, host string, role bundle.Role) error {
 	_, err := s.run(ctx, host, nil, asRoot, "systemctl", "restart", Services[role].Unit)
+	return err
+}
+
+// ClaimLife is how long a claim lasts unless it is repeated.
+const ClaimLife = 2 * time.Minute
+
+// ErrClaimed says that another owner has claimed a machine.
+var ErrClaimed = errors.New("another command works on it")
+
+// Claim marks a host as being worked on by owner, or fails with ErrClaimed.
+func (s SSH) Claim(ctx context.Context, host, owner string) error {
+	output, err := s.callBriefly(ctx, host, callLine("claim", owner, strconv.Itoa(int(ClaimLife.Seconds()))), nil)
+	if strings.HasSuffix(string(output), "claimed\n") {
+		return ErrClaimed
+	}
+	return err
+}
+
+// Release ends the claim of owner, if it has one.
+func (s SSH) Release(ctx context.Context, host, owner string) error {
+	_, err := s.callBriefly(ctx, host, callLine("release", owner), nil)
 	return err
 }
 

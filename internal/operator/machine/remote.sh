@@ -4,13 +4,14 @@ set -eu
 export LC_ALL=C
 umask 022
 uploads=/var/cache/dsv-install
+claim=/run/dsv-install.claim
 
 fail() {
 	echo "$*" >&2
 	exit 1
 }
 
-# describe_machine and describe_service print one fact on each line, which survey.go reads.
+# The functions describe_* print one fact on each line, which survey.go reads.
 describe_machine() {
 	[ -d /run/systemd/system ] || fail "systemd does not run there"
 	echo
@@ -22,6 +23,9 @@ describe_machine() {
 	echo "architecture $(dpkg --print-architecture)"
 	dpkg-query --show --showformat 'package ${Package} ${db:Status-Status} ${Version}\n' dsv dsv-kafka 2>/dev/null || true
 }
+
+# describe_backup_job FILE takes the job's settings.
+describe_backup_job() { [ ! -f "$1" ] || echo "backups $(sha256sum <"$1" | cut -c 1-64)"; }
 
 # describe_service ROLE FOLDER UNIT [PATH...] takes further paths from which the process loads its code.
 describe_service() {
@@ -37,12 +41,12 @@ describe_service() {
 	echo "program $program"
 	stat --dereference --format 'changed %.9Z program' "$program" "$@" 2>/dev/null || true
 	stat --format 'changed %.9Z unit' "/etc/systemd/system/$unit.d"/*.conf 2>/dev/null || true
-	for file in "$folder"/* "$folder/.delivered"; do
+	for file in "$folder"/*; do
 		[ -f "$file" ] && [ ! -L "$file" ] || continue
 		name=${file##*/}
 		case $name in
 		*.old) echo "changed $(stat --format %.9Z "$file") ${name%.old}" ;;
-		ca.crt | tls.crt | .delivered) echo "text $(base64 --wrap 0 "$file") $name" ;;
+		ca.crt | tls.crt) echo "text $(base64 --wrap 0 "$file") $name" ;;
 		esac
 		echo "sum $(sha256sum <"$file" | cut -c 1-64) $name"
 	done
@@ -94,6 +98,25 @@ install_packages() {
 	install="apt-get install -y -q -o DPkg::Lock::Timeout=120 --reinstall --allow-downgrades --no-remove --no-install-recommends $files"
 	# A new machine may lack apt's lists, and an earlier run may have lost its power.
 	{ $install || { dpkg --configure -a; apt-get update -q; $install; }; } >log 2>&1 </dev/null || fail "$(tail -n 8 log)"
+}
+
+# claim OWNER SECONDS prints "claimed" if another owner has claimed this machine within that time.
+claim() {
+	exec 9>>$claim
+	flock 9
+	age=$(($(date +%s) - $(stat --format %Y $claim)))
+	if [ -s $claim ] && [ "$(cat $claim)" != "$1" ] && [ "${age#-}" -lt "$2" ]; then
+		echo claimed
+	else
+		echo "$1" >$claim
+	fi
+}
+
+# release OWNER
+release() {
+	exec 9>>$claim
+	flock 9
+	[ "$(cat $claim)" != "$1" ] || : >$claim
 }
 
 # last_log_lines UNIT

@@ -30,6 +30,8 @@ type State struct {
 	// Ports lists the TCP ports on which some program listens.
 	Ports     []uint16
 	Processes map[bundle.Role]*Process
+	// BackupJob is the checksum of the settings of the backup job, or "" if the machine has none.
+	BackupJob string
 }
 
 // Process is the unit and the folder of one role on another machine. Both may be missing.
@@ -62,14 +64,23 @@ func (p *Process) IsNew() bool { return !p.Enabled && !p.Runs() }
 // RunsPackagedProgram reports whether a node or a keeper would run the program of the package dsv, once that is there.
 func (p *Process) RunsPackagedProgram() bool { return p.Program == "" || p.Program == packagedProgram }
 
-// HasCertificate reports whether a certificate is the one in the folder.
-func (p *Process) HasCertificate(cert *x509.Certificate) bool {
-	return slices.ContainsFunc(parseCertificates(p.Texts[bundle.CertFile]), cert.Equal)
+// Certificate returns the certificate in the folder, or nil.
+func (p *Process) Certificate() *x509.Certificate {
+	if chain := parseCertificates(p.Texts[bundle.CertFile]); len(chain) > 0 {
+		return chain[0]
+	}
+	return nil
+}
+
+// Accepts reports whether a certificate is valid now, by the CAs in the folder.
+func (p *Process) Accepts(cert *x509.Certificate) bool {
+	isIssuer := func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) == nil }
+	return cert != nil && time.Now().Before(cert.NotAfter) && slices.ContainsFunc(parseCertificates(p.Texts[bundle.CAFile]), isIssuer)
 }
 
 // Survey returns the state of a host, and changes nothing there.
 func (s SSH) Survey(ctx context.Context, host string) (State, error) {
-	lines := callLine("describe_machine")
+	lines := callLine("describe_machine") + callLine("describe_backup_job", jobSettingsFile)
 	for _, role := range processRoles {
 		args := []string{string(role), Services[role].Folder, Services[role].Unit}
 		if role == bundle.Broker {
@@ -116,6 +127,8 @@ func (s *State) add(fact, value string) {
 		s.Clock = parseTime(value)
 	case "architecture":
 		s.Architecture = value
+	case "backups":
+		s.BackupJob = value
 	case "port":
 		port, _ := strconv.ParseUint(value, 16, 16)
 		s.Ports = append(s.Ports, uint16(port))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -96,23 +97,60 @@ func TestCompareReplacesUnaskedOnlyWhatLosesNothing(t *testing.T) {
 	}
 	expect("[] [] []")
 	appendLine(t, dir.Layout().NodeConfig("n1"))
-	appendLine(t, filepath.Join(dir.Layout().Node("n1"), "people.pub"))
+	appendLine(t, filepath.Join(dir.Layout().Node("n1"), "log.key"))
 	must(t, dir.Renew(0))
-	expect("[dsv.yaml certificates] [people.pub] []")
+	expect("[dsv.yaml certificates] [log.key] []")
 
 	appendLine(t, f.Path("/etc/dsv/dsv.yaml"))
 	appendLine(t, f.Path("/etc/dsv/dsv.yaml"))
-	expect("[certificates] [dsv.yaml people.pub] []")
-	expect("[people.pub certificates] [] [dsv.yaml]", "people.pub")
+	expect("[certificates] [dsv.yaml log.key] []")
+	expect("[log.key certificates] [] [dsv.yaml]", "log.key")
 
 	// Settings that were kept once still count as edited.
 	must(t, f.Install(t.Context(), decoded(dir.Bundle(dir.Machines()[0])), Options{Replace: []string{ReplaceNone}}))
-	expect("[certificates] [dsv.yaml people.pub] []")
+	expect("[certificates] [dsv.yaml log.key] []")
 
 	namesake := newCluster(t)
 	_, err := f.survey(time.Now()).Compare(decoded(namesake.Bundle(namesake.Machines()[0])), nil)
 	if !strings.Contains(fmt.Sprint(err), "trusts none of the new files' authorities") {
 		t.Errorf("the directory of another cluster gave %v", err)
+	}
+}
+
+func TestAStaleCopyOfTheDirectoryUndoesNothingUnasked(t *testing.T) {
+	dir, f := newCluster(t), newFixture(t)
+	bundleOf := func(d *setup.Directory) *bundle.Bundle { return decoded(d.Bundle(d.Machines()[0])) }
+	must(t, f.Install(t.Context(), bundleOf(dir), Options{}))
+	stale := *dir
+	stale.Dir = t.TempDir()
+	stale.Topology.Nodes = slices.Clone(dir.Topology.Nodes)
+	must(t, os.CopyFS(stale.Dir, os.DirFS(dir.Dir)))
+
+	f.write("/etc/passwd", f.files()["/etc/passwd"]+fmt.Sprintf("dsv-backup:x:%d:%d:::\n", os.Getuid(), os.Getgid()))
+	dir.Topology.Nodes[0].Backups = "s3://site-a"
+	must(t, f.Install(t.Context(), bundleOf(dir), Options{}))
+	f.refuses(bundleOf(&stale), "--replace backups to remove the backup job")
+	must(t, f.Install(t.Context(), bundleOf(&stale), Options{Replace: []string{ReplaceNone}}))
+	f.has(jobSettingsFile, "OUT=s3://site-a")
+
+	appendLine(t, dir.Layout().NodeConfig("n1"))
+	dir.Topology.KeepBackups = 48 * time.Hour
+	must(t, f.Install(t.Context(), bundleOf(dir), Options{Replace: []string{bundle.ConfigFile}}))
+	f.has(jobSettingsFile, "KEEP=48h")
+	all, err := f.survey(time.Now()).Compare(bundleOf(&stale), nil)
+	if err != nil || !slices.Equal(all[2].Undecided, []string{bundle.ConfigFile}) {
+		t.Errorf("the stale copy gave %+v, %v", all, err)
+	}
+}
+
+func TestOnlyOneOwnerClaimsAMachine(t *testing.T) {
+	need.Program(t, "flock")
+	script := remoteFunctions + "claim=" + filepath.Join(t.TempDir(), "claim") + `
+for call in 'claim a 60' 'claim a 60' 'claim b 60' 'release b' 'claim b 60' 'claim b 0' 'claim a 60' 'release b' 'claim a 60'; do
+	printf '%s,' "$($call)"
+done`
+	if output, err := exec.Command("sh", "-c", script).CombinedOutput(); string(output) != ",,claimed,,claimed,,claimed,,," {
+		t.Errorf("%q, %v", output, err)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -20,6 +19,11 @@ func (r *Rollout) Restart(ctx context.Context, hosts []string) error {
 	if err != nil {
 		return err
 	}
+	unlock, err := r.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	if err := r.Deliver(ctx, hosts, true); err != nil {
 		return err
 	}
@@ -38,6 +42,14 @@ func (r *Rollout) PackagedBrokers(ctx context.Context) []string {
 // ReloadBrokers calls push, which sends certificates to the machines. It then restarts those brokers of hosts that
 // run with other certificates than they have. It does that also if push has failed on some machine.
 func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func() error) error {
+	if len(hosts) == 0 {
+		return push()
+	}
+	unlock, err := r.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
 	before := r.brokerProcesses(ctx, hosts)
 	pushErr := push()
 	absent := lists.FilterMap(r.Brokers, func(b Broker) (string, bool) { return b.Host, b.Compromised })
@@ -46,8 +58,6 @@ func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func()
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case after == nil && pushErr == nil:
-			return unfinished("%s has the certificates, but does not say whether its broker uses them", hosts[i])
 		case after != nil && after.Fails(): // systemd starts it again, with the new files.
 			continue
 		case after == nil || !after.Runs():
@@ -63,7 +73,7 @@ func (r *Rollout) ReloadBrokers(ctx context.Context, hosts []string, push func()
 	if len(outdated) == 0 {
 		return pushErr
 	}
-	if len(absent) > 0 && len(r.withExpiredCertificate(ctx, outdated)) == 0 {
+	if len(absent) > 0 && len(r.withUnusableCertificate(ctx, outdated)) == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, fmt.Sprintf("the brokers on %s still run with their old certificates, "+
 			"because writes need them while that on %s is away. Start or replace that one, and run dsvctl certs push. "+
 			"If that cannot wait, run systemctl restart dsv-kafka on each in turn, which pauses writes",
@@ -85,13 +95,13 @@ func (r *Rollout) brokerProcesses(ctx context.Context, hosts []string) []*machin
 	return processes
 }
 
-// restartBrokers restarts the brokers of hosts, each while all brokers are in sync. Those with an expired certificate
+// restartBrokers restarts the brokers of hosts, each while all brokers are in sync. Those with an unusable certificate
 // go first and at once: nobody can connect to them, so they can neither be asked nor get in sync.
 func (r *Rollout) restartBrokers(ctx context.Context, hosts []string) error {
-	expired := r.withExpiredCertificate(ctx, hosts)
-	errs := make([]error, len(expired))
-	lists.Parallel(expired, func(i int, host string) {
-		r.Printf("%s: restarting the broker at once, because its certificate has expired", host)
+	unusable := r.withUnusableCertificate(ctx, hosts)
+	errs := make([]error, len(unusable))
+	lists.Parallel(unusable, func(i int, host string) {
+		r.Printf("%s: restarting the broker at once, because its certificate has expired or is no longer trusted", host)
 		errs[i] = r.restartBroker(ctx, host)
 	})
 	for _, err := range errs {
@@ -100,7 +110,7 @@ func (r *Rollout) restartBrokers(ctx context.Context, hosts []string) error {
 		}
 	}
 	for _, host := range hosts {
-		if slices.Contains(expired, host) {
+		if slices.Contains(unusable, host) {
 			continue
 		}
 		if err := r.awaitAll(ctx); err != nil {
@@ -113,11 +123,17 @@ func (r *Rollout) restartBrokers(ctx context.Context, hosts []string) error {
 	return r.awaitAll(ctx)
 }
 
-func (r *Rollout) withExpiredCertificate(ctx context.Context, hosts []string) []string {
-	return lists.FilterMap(hosts, func(host string) (string, bool) {
-		shown := r.shownBy(ctx, host)
-		return host, shown != nil && time.Now().After(shown.NotAfter)
-	})
+// withUnusableCertificate returns the hosts whose brokers serve with an expired certificate, or with one of a CA that
+// was removed, and have a good one for their next start.
+func (r *Rollout) withUnusableCertificate(ctx context.Context, hosts []string) []string {
+	var unusable []string
+	for i, p := range r.brokerProcesses(ctx, hosts) {
+		shown := r.shownBy(ctx, hosts[i])
+		if p != nil && shown != nil && !p.Accepts(shown) && p.Accepts(p.Certificate()) {
+			unusable = append(unusable, hosts[i])
+		}
+	}
+	return unusable
 }
 
 func (r *Rollout) restartBroker(ctx context.Context, host string) error {
@@ -131,7 +147,7 @@ func (r *Rollout) restartBroker(ctx context.Context, host string) error {
 // showsOldCertificate reports whether a broker serves with another certificate than the one in its folder.
 func (r *Rollout) showsOldCertificate(ctx context.Context, host string, p *machine.Process) bool {
 	shown := r.shownBy(ctx, host)
-	return shown != nil && !p.HasCertificate(shown)
+	return shown != nil && !shown.Equal(p.Certificate())
 }
 
 // shownBy returns the certificate with which the broker of a host serves, or nil if it does not answer.

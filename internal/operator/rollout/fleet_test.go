@@ -69,6 +69,13 @@ func (p *fleetProcess) isBack(at time.Time) bool {
 	return !p.stopped && p.version != badVersion && at.Sub(p.started) >= startTime
 }
 
+func (p *fleetProcess) isTrusted() bool {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(p.files[bundle.CAFile])
+	_, err := leafOf(p.cert).Verify(x509.VerifyOptions{Roots: roots})
+	return err == nil
+}
+
 // newFleet returns a cluster that runs version 1. Call it in a synctest bubble.
 func newFleet(t *testing.T) *fleet {
 	o := setup.Options{Dir: t.TempDir(), Offline: true}
@@ -106,6 +113,7 @@ func (f *fleet) update(version string) *Update {
 		{Name: deb.DSV, Version: version, Architecture: "amd64", Level: 7},
 		{Name: deb.Kafka, Version: version, Architecture: "all"},
 	}
+	r.Lock = func(context.Context) (func(), error) { return func() {}, nil }
 	u.PushCertificates = f.pushCertificates
 	r.AwaitHealthy = func(ctx context.Context) error { return u.awaitSettled(ctx, "") }
 	for _, m := range f.dir.Machines() {
@@ -156,7 +164,6 @@ func (f *fleet) Bundle(host string) ([]byte, error) {
 }
 
 func (f *fleet) Level() int                          { return 0 }
-func (f *fleet) Lock() (func(), error)               { return func() {}, nil }
 func (f *fleet) HasAgingCertificates() (bool, error) { return f.dir.HasAgingCertificates() }
 func (f *fleet) RenewAging() error                   { return f.dir.RenewAging() }
 
@@ -245,7 +252,7 @@ func (f *fleet) Restart(_ context.Context, host string, role bundle.Role) error 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.hosts[host].processes[role]
-	serves := p.isBack(time.Now()) && (role != bundle.Broker || time.Now().Before(leafOf(p.cert).NotAfter))
+	serves := p.isBack(time.Now()) && (role != bundle.Broker || p.isTrusted())
 	f.each(func(otherHost string, otherRole bundle.Role, other *fleetProcess) {
 		if serves && !other.isBack(time.Now()) {
 			f.t.Errorf("the %s on %s was stopped while the %s on %s was down", role, host, otherRole, otherHost)
@@ -299,7 +306,7 @@ func (f *fleet) AwaitInSync(ctx context.Context, _ ...int32) error {
 		inSync := true
 		f.mu.Lock()
 		f.each(func(_ string, role bundle.Role, p *fleetProcess) {
-			inSync = inSync && (role != bundle.Broker || p.isBack(time.Now()) && time.Now().Before(leafOf(p.cert).NotAfter))
+			inSync = inSync && (role != bundle.Broker || p.isBack(time.Now()) && p.isTrusted())
 		})
 		f.mu.Unlock()
 		if inSync {

@@ -27,6 +27,7 @@ type target struct {
 	// packages lists those that the machine needs and does not have in that version.
 	packages  []deb.Package
 	processes []*process
+	job       machine.JobChange
 	// replace is the machine.Options.Replace for its bundle.
 	replace []string
 	dataDir string
@@ -169,6 +170,10 @@ func (u *Update) compare(ctx context.Context, t *target) error {
 	}
 	t.dataDir = b.DataDir
 	t.replace = []string{machine.ReplaceNone}
+	t.job = t.state.CompareJob(b, u.Replace)
+	if t.job.Text != "" && !t.job.Kept && t.state.BackupJob != "" {
+		t.replace = append(t.replace, machine.ReplaceBackups)
+	}
 	for _, d := range differences {
 		t.replace = union(t.replace, d.Replaced)
 		for name := range b.Folders[d.Role] {
@@ -224,10 +229,14 @@ func (u *Update) reasonsToRestart(ctx context.Context, p *process) []string {
 // checkFiles refuses files about which the operator has not decided, and a mistyped name in --replace, which would keep
 // the very file that was to be replaced.
 func (u *Update) checkFiles(targets []*target) error {
-	known := []string{machine.ReplaceAll, machine.ReplaceNone, machine.ReplaceCertificates}
+	known := []string{machine.ReplaceAll, machine.ReplaceNone, machine.ReplaceCertificates, machine.ReplaceBackups}
 	var paths, names []string
 	for _, t := range targets {
 		known = append(known, t.fileNames...)
+		if t.job.Undecided {
+			names = union(names, []string{machine.ReplaceBackups})
+			paths = append(paths, "the backup job of "+t.host)
+		}
 		for _, p := range t.processes {
 			names = union(names, p.Undecided)
 			for _, name := range p.Undecided {

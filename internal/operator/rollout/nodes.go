@@ -62,6 +62,17 @@ func (vs Views) CheckHealthy() error {
 	return nil
 }
 
+// checkToken refuses if no node gives a status, and one has refused the token or that cannot be read.
+func (vs Views) checkToken() error {
+	i := slices.IndexFunc(vs, func(v View) bool {
+		return slices.Contains([]dsv.Kind{dsv.KindInvalid, dsv.KindUnauthenticated, dsv.KindDenied}, dsv.KindOf(v.Err))
+	})
+	if i < 0 || slices.ContainsFunc(vs, func(v View) bool { return v.Err == nil }) {
+		return nil
+	}
+	return refuse("the nodes give no status: %v. Give --token-file with a token that may observe", vs[i].Err)
+}
+
 // checkKeepers fails unless every keeper holds a share of every node's root key.
 func (vs Views) checkKeepers() error {
 	for _, v := range vs {

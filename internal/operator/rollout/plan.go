@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	if u.Stage == setup.InService {
 		p.views = u.AskNodes(ctx)
 	}
-	if err := p.checkLevel(); err != nil {
+	if err := cmp.Or(p.views.checkToken(), p.checkLevel()); err != nil {
 		return nil, err
 	}
 	p.addCheck("check the machines", p.checkMachines)
@@ -223,6 +224,9 @@ func (p *planner) addFilesAtOnce(targets []*target) {
 		p.hasFiles[t] = true
 		for _, pr := range t.processes {
 			text += pr.describeFiles()
+		}
+		if t.job.Text != "" {
+			text += fmt.Sprintf("\n       %s: %s", t.host, t.job.Text)
 		}
 	}
 	p.add(text, func(ctx context.Context) error {

@@ -65,6 +65,8 @@ type Rollout struct {
 	Deliver func(ctx context.Context, hosts []string, start bool) error
 	// Shown returns the certificates that the server at an address shows.
 	Shown func(ctx context.Context, address string) ([]*x509.Certificate, error)
+	// Lock keeps other commands from restarting processes, until unlock is called.
+	Lock func(ctx context.Context) (unlock func(), err error)
 	// AwaitHealthy waits until the nodes call the cluster healthy.
 	AwaitHealthy func(ctx context.Context) error
 	Timeout      time.Duration

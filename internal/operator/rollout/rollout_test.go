@@ -41,6 +41,7 @@ func newSite(stage setup.Stage, states string) *site {
 func (s *site) rollout() *Rollout {
 	r := &Rollout{Stage: s.stage, Machines: s, Kafka: s, Deliver: s.deliver, Timeout: DefaultTimeout, Printf: func(string, ...any) {}}
 	r.Shown = func(context.Context, string) ([]*x509.Certificate, error) { return nil, errors.New("no route") }
+	r.Lock = func(context.Context) (func(), error) { return func() {}, nil }
 	r.AwaitHealthy = func(context.Context) error { return s.step("healthy") }
 	for i, host := range s.hosts {
 		r.Brokers = append(r.Brokers, Broker{ID: int32(i + 1), Host: host})

@@ -41,8 +41,6 @@ type Directory interface {
 	Bundle(host string) ([]byte, error)
 	// Level returns the cluster's format level as far as the directory knows it, or 0.
 	Level() int
-	// Lock keeps other commands from restarting processes or changing the cluster, until unlock is called.
-	Lock() (unlock func(), err error)
 	HasAgingCertificates() (bool, error)
 	RenewAging() error
 }
@@ -109,7 +107,7 @@ func (u *Update) Run(ctx context.Context) error {
 		return nil
 	}
 	if slices.ContainsFunc(steps, func(s step) bool { return s.needsLock }) {
-		unlock, err := u.Directory.Lock()
+		unlock, err := u.Lock(ctx)
 		if err != nil {
 			return err
 		}
@@ -165,7 +163,10 @@ func (u *Update) stop(ctx context.Context, steps []step, failed int, fault error
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closingTime)
 	defer cancel()
 	u.Printf("%s", u.AskNodes(closing).describe())
-	u.Printf("To go on, mend the fault and run the same command again. To go back, run it with the previous packages.")
+	u.Printf("To go on, mend the fault and run the same command again.")
+	if len(u.Packages) > 0 {
+		u.Printf("To go back, run it with the previous packages.")
+	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, afterChanges(fault).Error())
 }
 

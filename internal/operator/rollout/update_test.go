@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -123,6 +124,11 @@ func TestUpdateRefusesBeforeAnyChange(t *testing.T) {
 		"belongs to node n1": func(f *fleet, _ *Update) {
 			f.hosts["m2"].processes[bundle.Node].files = f.hosts["m1"].processes[bundle.Node].files
 		},
+		"Give --token-file": func(_ *fleet, u *Update) {
+			u.AskNodes = func(context.Context) Views {
+				return Views{{Node: "n1", Err: dsv.E(dsv.KindUnauthenticated, "", "revoked")}}
+			}
+		},
 		"needs the package dsv for amd64": func(_ *fleet, u *Update) { u.Packages[0].Architecture = "arm64" },
 		"no machine gets a file dsv.yml":  func(_ *fleet, u *Update) { u.Replace = []string{"dsv.yml"} },
 	} {
@@ -154,9 +160,13 @@ func TestUpdateReplacesFilesOnlyAsDecided(t *testing.T) {
 		setuptest.Must(t, err)
 		setuptest.Must(t, os.WriteFile(path, append(text, "# edited\n"...), 0o600))
 		u := f.update("1")
-		f.expectRefusal(u, "m2:/etc/dsv/dsv.yaml")
 		u.Replace = []string{"none"}
 		f.expect(u, "")
+		u.Replace = nil
+		f.expect(u, "m2 node")
+
+		f.hosts["m2"].processes[bundle.Node].files["dsv.yaml"] = []byte("edited on the machine")
+		f.expectRefusal(u, "m2:/etc/dsv/dsv.yaml")
 		u.Replace = []string{"dsv.yaml"}
 		f.expect(u, "m2 node")
 	})
@@ -219,6 +229,19 @@ func TestRenewalLeavesTheBrokersRunningWhileOneIsAway(t *testing.T) {
 		err := f.update("1").ReloadBrokers(t.Context(), hosts, func() error { return f.pushCertificates(t.Context(), hosts) })
 		if got := f.restarts(); got != "" || !strings.Contains(fmt.Sprint(err), "on m1, m3 still run") || time.Since(began) > 0 {
 			t.Errorf("%v after the restarts %q and %s", err, got, time.Since(began))
+		}
+	})
+}
+
+func TestBrokersOfARemovedCAAreRestartedAtOnce(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		setuptest.Must(t, f.dir.AddCA())
+		setuptest.Must(t, f.dir.Renew(0))
+		setuptest.Must(t, f.dir.DropCA())
+		hosts := []string{"m1", "m2", "m3"}
+		err := f.update("1").ReloadBrokers(t.Context(), hosts, func() error { return f.pushCertificates(t.Context(), hosts) })
+		if got := f.restarts(); err != nil || strings.Count(got, "broker") != 3 {
+			t.Errorf("%v after the restarts %q", err, got)
 		}
 	})
 }

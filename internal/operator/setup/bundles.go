@@ -140,6 +140,9 @@ func (d *Directory) archive(m Machine, manifest bundle.Manifest) ([]byte, error)
 			return nil, err
 		}
 		b.BackupJob = job
+		if err := d.noteSettings(b, b.SettingsSums(m.Node())); err != nil {
+			return nil, err
+		}
 	}
 	return b.Encode()
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 )
 
 // Names of files inside the folders of a cluster's directory.
@@ -20,7 +21,7 @@ const (
 	gossipKeyFile  = "gossip.key"
 	ConfigFile     = "dsv.yaml"
 	keystoreFile   = "keystore.pem"
-	custodiansFile = "people.pub"
+	custodiansFile = bundle.CustodiansFile
 	memberKeyFile  = "member.key"
 )
 
@@ -46,6 +47,7 @@ func (l Layout) CustodianCluster() string { return filepath.Join(l.Dir, "people"
 func (l Layout) KnownConfigs() string   { return filepath.Join(l.Dir, "log.config") }
 func (l Layout) UsedGeneration() string { return filepath.Join(l.Dir, "log.number") }
 func (l Layout) RestoreNotes() string   { return filepath.Join(l.Dir, "restored") }
+func (l Layout) sentSettings() string   { return filepath.Join(l.Dir, "bundles.sums") }
 func (l Layout) progress() string       { return filepath.Join(l.Dir, "log.progress") }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a

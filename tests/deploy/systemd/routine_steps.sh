@@ -134,6 +134,14 @@ change_settings() {
 	cp good.yaml prod/nodes/n4/dsv.yaml
 	restarts 'vault4 dsvnode' dsvctl install --dir prod --restart --replace dsv.yaml vault4
 
+	# A copy of the directory can restart nothing while another run does.
+	cp -a prod copy
+	dsvctl install --dir prod --restart vault4 >restarting &
+	within 60 grep 'run the doctor' restarting
+	refused 'another dsvctl is restarting' dsvctl install --dir copy --restart-brokers vault2
+	wait $!
+	rm -r copy
+
 	on vault5 'systemctl stop dsvnode'
 	restarts '' refused 'dsvnode.service is inactive' dsvctl install --dir prod --restart --timeout 5s
 	on vault5 'systemctl start dsvnode'

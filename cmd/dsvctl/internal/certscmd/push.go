@@ -65,19 +65,20 @@ func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, n
 	if err != nil {
 		return err
 	}
-	steps, err := deploy.Site{App: a, SSH: ssh, Dir: r}.Rollout()
+	steps, err := deploy.Site{App: a, SSH: ssh, Dir: r, IsOpen: true}.Rollout()
 	if err != nil {
 		return err
 	}
 	a.Waiting.Stop()
 	hosts := deploy.HostsOf(machines)
+	// A push to one machine that was off also restarts the other brokers, which had to keep running meanwhile.
 	brokers := steps.PackagedBrokers(ctx)
-	if len(named) > 0 {
-		brokers = slices.DeleteFunc(brokers, func(host string) bool { return !slices.Contains(hosts, host) })
+	if len(named) == 0 {
+		hosts = append(hosts, brokers...)
 	}
 	d := deploy.Delivery{SSH: ssh, Archive: r.Renewal, Retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
 	err = steps.ReloadBrokers(ctx, brokers, func() error {
-		return deploy.Deliver(ctx, a, d, deploy.MachinesAt(r, slices.Concat(hosts, brokers)))
+		return deploy.Deliver(ctx, a, d, deploy.MachinesAt(r, hosts))
 	})
 	for _, b := range steps.Brokers {
 		switch {

@@ -5,14 +5,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/doctor"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -44,6 +47,8 @@ type Site struct {
 	Dir *setup.Directory
 	// Replace is as in machine.Options.
 	Replace []string
+	// IsOpen says that the command has locked the directory already.
+	IsOpen bool
 }
 
 // Delivery returns the delivery of the whole bundles. With start, it also starts the processes that are new.
@@ -77,10 +82,35 @@ func (s Site) Rollout() (*rollout.Rollout, error) {
 			d.Quiet = !start || now == setup.NoLog
 			return Deliver(ctx, s.App, d, MachinesAt(s.Dir, hosts))
 		},
+		Lock:         s.lock,
 		Shown:        machine.Shown,
 		AwaitHealthy: func(ctx context.Context) error { return rollout.AwaitHealthy(ctx, s.Dir, s.tokenFile(), s.printf) },
 		Timeout:      cmp.Or(s.App.Flags.Timeout, rollout.DefaultTimeout),
 		Printf:       s.printf,
+	}, nil
+}
+
+// lock locks the directory against the commands of this workstation, and claims the machines against those of others.
+func (s Site) lock(ctx context.Context) (unlock func(), _ error) {
+	unlockDir := func() {}
+	if !s.IsOpen {
+		locked, err := setup.Open(s.Dir.Dir, io.Discard)
+		if err != nil {
+			return nil, err
+		}
+		unlockDir = func() { _ = locked.Close() }
+	}
+	hosts := lists.FilterMap(s.Dir.Machines(), func(m setup.Machine) (string, bool) { return m.Host, m.RunsDSV() && s.Dir.CompromiseMarkOf(m) == "" })
+	workstation, _ := os.Hostname()
+	owner := bundle.Sum([]byte(workstation + " " + disk.Abs(s.Dir.Dir)))
+	release, err := rollout.Claim(ctx, s.SSH, hosts, owner)
+	if err != nil {
+		unlockDir()
+		return nil, err
+	}
+	return func() {
+		release()
+		unlockDir()
 	}, nil
 }
 
@@ -162,12 +192,4 @@ func (d directory) Bundle(host string) ([]byte, error) {
 func (d directory) Level() int {
 	_, newest, _ := d.KnownConfigs() // If the file is damaged, the nodes still tell their level.
 	return int(newest.Level)
-}
-
-func (d directory) Lock() (func(), error) {
-	locked, err := setup.Open(d.Dir, io.Discard)
-	if err != nil {
-		return nil, err
-	}
-	return func() { _ = locked.Close() }, nil
 }

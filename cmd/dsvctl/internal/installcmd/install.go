@@ -49,7 +49,7 @@ machines have failed; 7 all have, or a step has stopped the command.`,
 	c.Flags().StringVar(&o.dir, "dir", "", "cluster directory, made by dsvctl init")
 	root := c.Flags().String("root", "/", "install below this directory, as for an image, and start nothing")
 	c.Flags().BoolVar(&o.NoStart, "no-start", false, "do not enable or start the services")
-	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, all or none")
+	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to replace, keeping the others: names like dsv.yaml, or certificates, backups, all or none")
 	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, if Kafka can lose no record by that")
 	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
 	c.Flags().BoolVar(&o.restart, "restart", false, "restart every node, keeper and broker in turn, also if nothing has changed")
