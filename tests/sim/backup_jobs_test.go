@@ -81,19 +81,22 @@ func TestNodesCheckTheAuditLogByThemselves(t *testing.T) {
 			w.t.Fatalf("a sound cluster has %+v", w.status(1).Findings)
 		}
 
-		for _, i := range []int{0, 1} { // The chain of n1 has its copy at n2.
-			w.stopNode(i)
+		for _, i := range []int{0, 1} { // The chain of n1 has its copy at n2. A stop would pass that on.
+			w.crash(i, false)
 			w.must(os.RemoveAll(filepath.Join(w.nodes[i].data, "audit")))
 		}
 		for _, i := range []int{0, 1} {
 			w.start(i)
 		}
 		time.Sleep(time.Minute)
+		if !w.hasFinding(3, "audit-check-failed") {
+			w.t.Errorf("lost records give %+v", w.status(3).Findings)
+		}
 		w.stopNode(4)
 		w.start(4)
 		w.ready(4)
-		if !w.hasFinding(3, "audit-check-failed") || !w.hasFinding(4, "audit-check-failed") {
-			w.t.Errorf("lost records give %+v", w.status(4).Findings)
+		if !w.hasFinding(4, "audit-check-failed") {
+			w.t.Errorf("after a restart, they give %+v", w.status(4).Findings)
 		}
 	})
 }
