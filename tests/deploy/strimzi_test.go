@@ -47,7 +47,11 @@ func TestStrimziHasWhatDSVAsksOfKafka(t *testing.T) {
 	for _, match := range regexp.MustCompile("`([A-Z]\\w+)`").FindAllStringSubmatch(table, -1) {
 		needed = append(needed, match[1])
 	}
-	if granted := user.Authorization.ACLs[0].Operations; !slices.Equal(granted, needed) {
+	var granted []string
+	for _, acl := range user.Authorization.ACLs {
+		granted = append(granted, acl.Operations...)
+	}
+	if !slices.Equal(granted, needed) {
 		t.Errorf("the user may %v, want %v", granted, needed)
 	}
 }
