@@ -156,3 +156,26 @@ test("in a project, the grid compares its environments through their layers", as
   await page.getByRole("link", { name: "Compare", exact: true }).last().click();
   await see(page, "4 present");
 });
+
+test("the grid shows no shared value where dsvctl run refuses it, and warns where that warns", async (t) => {
+  const keys = ["DELETED", "DESTROYED", "PURGED", "RENAMED"];
+  await put("deli/base", Object.fromEntries(keys.map((key) => [key, "shared"])));
+  await put("deli/prod", Object.fromEntries([...keys, "SHARED"].map((key) => [key, "prod"])));
+  ctl("secret delete deli/prod:DELETED");
+  ctl("secret destroy deli/prod:DESTROYED --all --yes");
+  ctl("secret purge deli/prod:PURGED --yes");
+  ctl("secret move deli/prod:RENAMED OTHER --yes");
+  ctl("secret move deli/prod:SHARED deli/base: --yes");
+  const { cwd, variables } = project(t, "-e prod -n deli/base,deli/prod");
+  const page = await open(t, await startRelay(t, variables, cwd).nextLink());
+  await see(page, "Sign out");
+  await visit(page, "compare");
+  await see(row(page, "DESTROYED"), "destroyed");
+  assert.doesNotMatch(await row(page, "DESTROYED").innerText(), /deli\/base/);
+  await see(row(page, "PURGED"), "override was purged");
+  await see(row(page, "RENAMED"), "override was moved to deli/prod:OTHER");
+  for (const key of ["DELETED", "SHARED"]) {
+    await see(row(page, key), "from deli/base");
+    assert.doesNotMatch(await row(page, key).innerText(), /override was/);
+  }
+});

@@ -62,9 +62,12 @@ export async function* listWithChanges(namespace, signal) {
   }
 }
 
-/** Returns the secrets by key, deleted ones included. @param {string} namespace @param {AbortSignal} signal */
-export async function secretsByKey(namespace, signal) {
-  const names = (await Array.fromAsync(listSecrets(namespace, signal))).flat();
+/**
+ * Returns the secrets by key, by default with the deleted ones.
+ * @param {string} namespace @param {AbortSignal} signal @param {Query} [filter]
+ */
+export async function secretsByKey(namespace, signal, filter) {
+  const names = (await Array.fromAsync(listSecrets(namespace, signal, filter))).flat();
   return new Map(names.map((name) => [name.key, name]));
 }
 

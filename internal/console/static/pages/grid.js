@@ -118,6 +118,7 @@ export async function grid(namespaces, environments, signal) {
     return [
       div("cell", secretLink(name, `v${name.version}`), letterBadge(letters, column.namespace), tools),
       isInherited && muted(origin(name.namespace)),
+      name.warning && [" ", badge(name.warning, "warn")],
       viewer?.display,
     ];
   }
@@ -144,7 +145,8 @@ export async function grid(namespaces, environments, signal) {
       hasSource ? openCopier(columns, target, [key], refresh, signal) : openCreator(namespace, key, refresh);
     const adder = button("Add", add, "small");
     adder.ariaLabel = `Add ${showPath({ namespace, key })}`;
-    const state = before?.version ? secretLink(before, before.expires ? "expired" : "deleted") : "missing";
+    const ending = before?.gone === "destroyed" ? "destroyed" : before?.expires ? "expired" : "deleted";
+    const state = before?.version ? secretLink(before, ending) : "missing";
     return div("cell gap", state, may("create", namespace, key) && adder);
   }
 
@@ -196,7 +198,7 @@ async function loadGrid(namespaces, environments, signal) {
   }
   const columns = await Promise.all(namespaces.map(loadColumn));
   const names = columns.flatMap((column) => [...column.names.values()]);
-  const keys = new Set(names.filter((name) => !name.deleted || name.expires).map((name) => name.key));
+  const keys = new Set(names.filter((name) => !name.deleted || name.expires || name.gone).map((name) => name.key));
   return { columns, rows: [...keys].sort().map((key) => ({ key, letters: new Map() })) };
 }
 
