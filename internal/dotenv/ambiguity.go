@@ -99,9 +99,6 @@ func (it *item) masked(f *File) []byte {
 // checkAmbiguity checks a value that is about to be moved out of the file, after which nobody can check its line again.
 // If readers disagree about the value, the result is a fault. If literal resolves the ambiguity, it is a note instead.
 func (f *File) checkAmbiguity(it *item, read parsedValue, literal bool) (faults, notes []dsv.Fault) {
-	if f.isAsExported(it, read) {
-		return nil, nil
-	}
 	raw := it.value.of(f.text)
 	ambiguities := f.ambiguities(it, read)
 	if it.quote == '"' && anyEscape.Match(raw) && !isDocument(read.value) {
@@ -126,6 +123,8 @@ func (f *File) checkAmbiguity(it *item, read parsedValue, literal bool) (faults,
 	switch {
 	case len(ambiguities) == 0:
 		return nil, it.keptEscapes(raw)
+	case f.exported && it.quote != 0 && !read.expands():
+		return nil, []dsv.Fault{invalid(it.line, it.name, describeAmbiguities(ambiguities)+". The first is stored, as dsvctl secret export means it")}
 	case literal && !ambiguities[0].ignoresLiteral:
 		return nil, []dsv.Fault{invalid(it.line, it.name, describeAmbiguities(ambiguities)+". --literal takes the first reading")}
 	}
@@ -244,12 +243,5 @@ func (f *File) explainReading(it *item, read parsedValue, d *dialect) string {
 	return ". The program gets the first"
 }
 
-// ExportHeading is the first line of an exported file whose quoted values would otherwise be ambiguous. It says who has
-// written them, and so which reading is meant.
-const ExportHeading = "# Exported by dsvctl. This line tells dsvctl secret import how to read the quoted values."
-
-// isAsExported reports whether a value still has a form in which an export writes it.
-func (f *File) isAsExported(it *item, read parsedValue) bool {
-	hasHeading := bytes.HasPrefix(bytes.TrimPrefix(f.text, []byte(bom)), []byte(ExportHeading))
-	return hasHeading && it.quote != 0 && !read.expands()
-}
+// AssumeExported says that this package has rendered the file, so that [File.Mark] knows how its quoted values are meant.
+func (f *File) AssumeExported() { f.exported = true }

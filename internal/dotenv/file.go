@@ -26,6 +26,8 @@ type File struct {
 	crlf  bool               // lines end with CR LF
 	meter Meter
 
+	exported bool // see AssumeExported
+
 	faults []dsv.Fault // set by WithVariables: secrets that are missing, or unsafe to embed
 }
 

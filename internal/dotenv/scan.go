@@ -150,7 +150,7 @@ func (s *scanner) nextLine() {
 func (s *scanner) statement() {
 	st := statement{line: s.line, all: span{from: s.pos}}
 	s.blanks()
-	if s.atEnd() || s.peek() == '#' {
+	if s.atEnd() || s.peek() == '#' || s.template && s.atExportList() {
 		s.nextLine()
 		return
 	}
@@ -175,6 +175,21 @@ func (s *scanner) statement() {
 		st.all.to = s.pos
 		s.out = append(s.out, st)
 	}
+}
+
+// atExportList reports whether the rest of the text is one line that exports all variables before it, in their order.
+// An export for a shell ends with that line, which assigns nothing.
+func (s *scanner) atExportList() bool {
+	rest, found := bytes.CutPrefix(s.text[s.pos:], []byte("export"))
+	if !found || bytes.IndexByte(rest, '\n') < len(rest)-1 {
+		return false
+	}
+	for _, st := range s.out {
+		if rest, found = bytes.CutPrefix(rest, []byte(" "+st.name)); !found {
+			return false
+		}
+	}
+	return len(s.out) > 0 && string(rest) == "\n"
 }
 
 // name reads an optional export and the name.

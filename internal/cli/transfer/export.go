@@ -49,12 +49,8 @@ func (all Secrets) EncodeWithAttributes(attrs map[string]Attributes) (text []byt
 func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	names := slices.Sorted(maps.Keys(all))
 	var template []byte
-	prefix := ""
-	if sh, _ := dotenv.ParseDialect("sh"); to == sh { // Otherwise no program that the shell starts would get them.
-		prefix = "export "
-	}
 	for _, name := range names {
-		template = append(template, prefix+name+"=secret("+name+")\n"...)
+		template = append(template, name+"=secret("+name+")\n"...)
 	}
 	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
 		value, found := all[r.Key.String()]
@@ -68,9 +64,9 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	if len(faults) == 0 {
 		text, faults = dotenv.Render(file, lookup, to)
 	}
-	if len(faults) == 0 && to == (dotenv.Dialect{}) && isAmbiguous(text) {
+	if len(faults) == 0 && to == shell() && len(names) > 0 { // Otherwise no program that the shell starts would get them.
 		defer clear(text)
-		return slices.Concat([]byte(dotenv.ExportHeading+"\n"), text), nil
+		return slices.Concat(text, []byte("export "+strings.Join(names, " ")+"\n")), nil
 	}
 	if len(faults) == 0 {
 		return text, nil
@@ -83,19 +79,6 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	}
 	const detail = "nothing was exported: leave these out with --except, or choose another --format"
 	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
-}
-
-// isAmbiguous reports whether an import would have to guess how a .env file is meant.
-func isAmbiguous(text []byte) bool {
-	file, faults := dotenv.Parse(text)
-	if len(faults) > 0 {
-		return false
-	}
-	marked, faults := file.Mark(nil, false)
-	for _, value := range marked.Values {
-		value.Wipe()
-	}
-	return len(faults) > 0
 }
 
 // CountDated counts the secrets whose expiry or due date an export of only the values would lose.

@@ -33,20 +33,23 @@ func TestImportReadsAnExportedEnvFile(t *testing.T) {
 		for i := range password {
 			password[i] = letters[random.IntN(len(letters))]
 		}
-		text, err := Secrets{"PW": dsv.SecretOf(password), "Z": dsv.SecretOf([]byte("z"))}.EncodeEnv(dotenv.Dialect{})
-		if err != nil {
-			t.Fatalf("%q: %v", password, err)
-		}
-		if got, err := importDotenv(string(text), io.Discard); err != nil || got["PW"] != string(password) {
-			t.Fatalf("%q is exported as %q, which gives %q, %v", password, text, got, err)
+		for _, to := range []dotenv.Dialect{{}, shell()} {
+			text, err := Secrets{"PW": dsv.SecretOf(password), "Z": dsv.SecretOf([]byte("z"))}.EncodeEnv(to)
+			if err != nil || !strings.HasPrefix(string(text), "PW=") {
+				t.Fatalf("%q is exported as %q, %v", password, text, err)
+			}
+			if got, err := importDotenv(string(text), io.Discard); err != nil || got["PW"] != string(password) {
+				t.Fatalf("%q is exported as %q, which gives %q, %v", password, text, got, err)
+			}
 		}
 	}
 }
 
-func TestExportHeadingExcusesNoOtherLine(t *testing.T) {
-	for _, line := range []string{"A=a#b", `A="a$b"`} {
-		if got, err := importDotenv(dotenv.ExportHeading+"\n"+line, io.Discard); err == nil {
-			t.Errorf("%s gives %q, although no export writes it", line, got)
+func TestImportGuessesInNoOtherFile(t *testing.T) {
+	const exported = `A="it's\$x"` + "\n"
+	for _, text := range []string{"A=a#b\n", `A="a$b"` + "\n", "# mine\n" + exported, "B=b\n" + exported} {
+		if got, err := importDotenv(text, io.Discard); err == nil {
+			t.Errorf("%q gives %q, although no export writes it", text, got)
 		}
 	}
 }

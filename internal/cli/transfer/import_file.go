@@ -34,6 +34,11 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 		return in.readDialect(text, dialect)
 	}
 	format := secretfile.Format(in.Format)
+	if format == "" || format == secretfile.Env {
+		if lines, found := shellExport(text); found {
+			return in.readDialect(lines, "sh")
+		}
+	}
 	if format == "" {
 		if format, err = secretfile.Detect(name, text); err != nil {
 			return dsv.Invalid("", output.InputName(name)+" "+err.Error())
@@ -128,6 +133,10 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	values := file.PlainValues()
 	except := lists.FilterMap(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
 	m, faults := file.Mark(nil, in.Literal, except...)
+	if len(faults) > 0 && isExport(text, text, dotenv.Dialect{}) {
+		file.AssumeExported()
+		m, faults = file.Mark(nil, in.Literal, except...)
+	}
 	if len(faults) > 0 {
 		in.Note(advice)
 		in.faults = in.Guard.ExplainFaults(file, faults)

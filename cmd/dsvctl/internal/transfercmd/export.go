@@ -41,7 +41,7 @@ output, or YAML with -o yaml. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
 --format writes any format of dsvctl env render, whatever the file's name. The
-lines of the format sh begin with export, so that a shell can eval them.
+format sh ends with a line that exports all names, so that a shell can eval it.
 
 In an environment of a project, or with -n A,B, each secret comes from the last
 layer that has it.
