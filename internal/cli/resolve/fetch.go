@@ -65,6 +65,11 @@ func (s *Scope) Fetch(
 		if r := refs[i]; answer.State == dsv.RefDefault || len(got.Faults) == 0 && s.lacksField(r) {
 			ns := cmp.Or(r.NS, s.NS)
 			r.NS = dsv.Namespace{}
+			if !s.At.IsZero() {
+				if err := CheckNoneLost(Override{Path: dsv.Path{NS: ns, Key: r.Key}, Gone: answer.Gone, MovedTo: answer.MovedTo}); err != nil {
+					return got, err
+				}
+			}
 			why := ""
 			if answer.Gone != "" {
 				why = " (it " + answer.Gone.Phrase(answer.MovedTo) + ")"

@@ -40,7 +40,7 @@ func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.
 		}
 		for i, state := range states {
 			path := dsv.Path{NS: ns, Key: keys[i]}
-			if (Override{path, state.Gone, state.MovedTo}).isMovedTo(s.keyLayers[path.Key]) {
+			if (Override{Path: path, Gone: state.Gone, MovedTo: state.MovedTo}).isMovedTo(s.keyLayers[path.Key]) {
 				continue
 			}
 			if fault, found := s.faultOfLost(path, state); found {

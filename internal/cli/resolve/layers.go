@@ -33,17 +33,29 @@ func (s *Scope) Locate(ctx context.Context, c *client.Client, keys []dsv.Key) (m
 		return key, !isRepeated
 	})
 	for _, ns := range slices.Backward(s.layers()) {
+		if len(sought) == 0 {
+			break
+		}
 		states, err := s.statesIn(ctx, c, ns, sought)
+		if err != nil {
+			return found, err
+		}
+		arrivals, err := s.arrivalsIn(ctx, c, ns, sought)
 		if err != nil {
 			return found, err
 		}
 		var missing []dsv.Key
 		for i, key := range sought {
 			at := found[key]
-			if dsv.Code(states[i].State) == dsv.CodeNotFound {
+			arrival, hasArrived := arrivals[key]
+			switch {
+			case dsv.Code(states[i].State) == dsv.CodeNotFound:
 				missing = append(missing, key)
-				at.Overrides = append(at.Overrides, Override{dsv.Path{NS: ns, Key: key}, states[i].Gone, states[i].MovedTo})
-			} else {
+				at.Overrides = append(at.Overrides, Override{Path: dsv.Path{NS: ns, Key: key}, Gone: states[i].Gone, MovedTo: states[i].MovedTo})
+			case hasArrived && !slices.ContainsFunc(at.Overrides, func(o Override) bool { return o.isMovedTo(ns) }):
+				missing = append(missing, key)
+				at.Overrides = append(at.Overrides, arrival)
+			default:
 				at.Layer = ns
 				at.State = states[i]
 			}
@@ -56,7 +68,7 @@ func (s *Scope) Locate(ctx context.Context, c *client.Client, keys []dsv.Key) (m
 
 // findLayers decides from which layer each reference without a namespace is read.
 func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
-	if len(s.Fallbacks) == 0 {
+	if len(s.Fallbacks) == 0 && !s.isPinned() {
 		return nil
 	}
 	s.keyLayers = map[dsv.Key]dsv.Namespace{}
@@ -74,11 +86,14 @@ func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.No
 		s.addAbsent(key, at)
 		gives[at.Layer] = true
 		if !at.Layer.IsZero() && at.Layer != s.NS {
-			refusal = cmp.Or(refusal, CheckFallThrough(note, at.Overrides, at.Layer))
+			refusal = cmp.Or(refusal, CheckFallThrough(note, at.Overrides, at.Layer, s.At))
 			s.keyLayers[key] = at.Layer
 		}
+		if at.Layer.IsZero() && !s.At.IsZero() {
+			refusal = cmp.Or(refusal, CheckNoneLost(at.Overrides...), checkNoneArrived(at.Overrides))
+		}
 	}
-	if err == nil && len(sought) > 0 && len(stored) == 0 {
+	if err == nil && len(sought) > 0 && len(stored) == 0 && len(s.Fallbacks) > 0 {
 		s.checkIdleLayers(ctx, c, note, gives)
 	}
 	return cmp.Or(err, refusal)

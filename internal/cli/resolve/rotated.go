@@ -31,7 +31,7 @@ func followsTime(r dotenv.Ref) bool {
 // work. The layers must be known already.
 func (s *Scope) findRotated(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
 	s.rotated = nil
-	if !s.KeepsRotation || s.At.IsZero() {
+	if !s.Pinned || s.At.IsZero() {
 		return nil
 	}
 	asked := lists.FilterMap(refs, func(r dotenv.Ref) (relativeVersion, bool) { return s.askedBy(s.withLayer(r)), followsTime(r) })

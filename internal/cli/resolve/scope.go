@@ -20,7 +20,9 @@ type Options struct {
 	Consistency dsv.Consistency
 	Update      bool // an enc() may give a secret a new version
 
-	KeepsRotation bool // At does not apply to secrets that dsvctl rotate renews
+	// Pinned says that a program is to get what it got at the time At. So a secret that was moved to its name since then
+	// does not count, and one that dsvctl rotate renews has its current value.
+	Pinned bool
 }
 
 // Scope says where and when the references of a template are looked up, and holds what was found.

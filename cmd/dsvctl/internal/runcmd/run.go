@@ -25,7 +25,7 @@ import (
 // New returns the command dsvctl run.
 func New(a *cmdutil.App) *cobra.Command {
 	var r runner
-	r.KeepsRotation = true
+	r.Pinned = true
 	cmd := a.Remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
 		Long: `Run a program with secrets in its environment.

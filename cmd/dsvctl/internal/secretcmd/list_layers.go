@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -79,7 +80,7 @@ func (o *listOptions) withoutBlocked(ctx context.Context, a *cmdutil.App, c *cli
 	}
 	for _, key := range keys {
 		at := found[key]
-		if refusal := resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer); refusal != nil {
+		if refusal := resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer, time.Time{}); refusal != nil {
 			a.Note("WARNING: %s is left out: %v", key, refusal)
 			names = slices.DeleteFunc(names, func(n dsv.Name) bool { return n.Key == key.String() && n.Namespace == at.Layer.String() })
 		}

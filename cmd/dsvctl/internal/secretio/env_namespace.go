@@ -94,6 +94,7 @@ func (o *EnvOptions) variableNames(
 	ctx context.Context, a *cmdutil.App, c *client.Client, spaces []dsv.Namespace, inUse map[string]bool,
 ) ([]string, error) {
 	var names []string
+	var listed [][]dsv.Name
 	for _, ns := range spaces {
 		all, err := lookup.Names(ctx, a, c, ns.String(), false, o.listOptions())
 		if dsv.CodeOf(err) == dsv.CodeDenied {
@@ -105,16 +106,15 @@ func (o *EnvOptions) variableNames(
 		for i, n := range all {
 			all[i].Deleted = n.Deleted && (n.Expires.IsZero() || !inUse[n.Key])
 		}
-		for _, n := range o.mayHaveValue(a, ns.String(), all) {
-			if strings.Contains(n.Key, "%") {
-				a.Note("left out: %s", noVariable(n.Key))
-				continue
-			}
-			names = append(names, n.Key)
-		}
+		listed = append(listed, all)
 	}
-	slices.Sort(names)
-	names = slices.Compact(names)
+	for _, name := range o.mayHaveValue(a, lists.Map(spaces, dsv.Namespace.String), listed) {
+		if strings.Contains(name, "%") {
+			a.Note("left out: %s", noVariable(name))
+			continue
+		}
+		names = append(names, name)
+	}
 	if o.At.IsZero() {
 		return names, nil
 	}
@@ -128,11 +128,13 @@ func (o *EnvOptions) existingAtTime(ctx context.Context, a *cmdutil.App, c *clie
 	if err != nil {
 		return nil, err
 	}
-	return lists.FilterMap(keys, func(key dsv.Key) (string, bool) {
-		at := found[key]
-		if at.Layer.IsZero() {
-			resolve.ReportLeftOut(a.Note, at.Overrides...)
+	var existing []string
+	for _, key := range keys {
+		if at := found[key]; !at.Layer.IsZero() {
+			existing = append(existing, key.String())
+		} else if err := o.checkLeftOut(a, at.Overrides); err != nil {
+			return nil, err
 		}
-		return key.String(), !at.Layer.IsZero()
-	}), nil
+	}
+	return existing, nil
 }

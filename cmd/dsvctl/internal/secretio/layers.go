@@ -68,7 +68,7 @@ func (o *ReadOptions) UseLayers(a *cmdutil.App) error {
 
 // Locate finds the layer of each key, among ns and the fallbacks.
 func (o *ReadOptions) Locate(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) (map[dsv.Key]resolve.Location, error) {
-	scope := resolve.Scope{Options: resolve.Options{Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency}, NS: ns}
+	scope := resolve.Scope{Options: resolve.Options{Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency, Pinned: o.Pinned}, NS: ns}
 	return scope.Locate(ctx, c, keys)
 }
 
@@ -91,7 +91,7 @@ func (o *ReadOptions) Path(ctx context.Context, a *cmdutil.App, c *client.Client
 	for _, override := range at.Overrides {
 		o.WarnIfUnused(ctx, a, c, override.Path.NS.String())
 	}
-	if err := resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer); err != nil {
+	if err := resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer, o.At.Time); err != nil {
 		return p, err
 	}
 	if at.State.State == dsv.RefFound {
@@ -148,12 +148,16 @@ func OriginsOf(e *resolve.File) map[string]string {
 // NotePersonal says which of the names the developer's personal file overrides. Only dsvctl run takes that file, so
 // that a personal value never ends up in an export or in another environment.
 func NotePersonal(a *cmdutil.App, names ...string) {
-	path, _ := a.Settings.PersonalFile() // dsvctl run reports a file that cannot be used.
+	path, err := a.Settings.PersonalFile()
+	if err != nil {
+		a.Note("WARNING: dsvctl run would refuse the personal file: %v", err)
+	}
 	if path == "" {
 		return
 	}
 	personal := resolve.Peek(path)
 	if personal == nil {
+		a.Note("WARNING: dsvctl run would refuse the personal file %s: dsvctl env check %[1]s says why", path)
 		return
 	}
 	values := personal.PlainValues()

@@ -3,6 +3,7 @@ package secretio
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -114,7 +115,8 @@ func (o *ReadOptions) ReadNames(
 // namesIn returns the names that any of the layers has, as KEY or sub/namespace:KEY.
 func (o *ReadOptions) namesIn(
 	ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool,
-) (names []string, _ error) {
+) ([]string, error) {
+	var listed [][]dsv.Name
 	for _, ns := range layers {
 		list, err := lookup.Names(ctx, a, c, ns, recursive, o.listOptions())
 		if err == nil && !recursive { // In a recursive list, lookup.Names has warned.
@@ -126,13 +128,10 @@ func (o *ReadOptions) namesIn(
 		if len(list) == 0 && len(layers) > 1 {
 			o.WarnIfUnused(ctx, a, c, ns)
 		}
-		for _, n := range o.mayHaveValue(a, ns, list) {
-			names = append(names, NameBelow(ns, n))
-		}
+		listed = append(listed, list)
 		lookup.NoteLeftOut(ctx, a, c, ns, recursive)
 	}
-	slices.Sort(names)
-	return slices.Compact(names), nil
+	return o.mayHaveValue(a, layers, listed), nil
 }
 
 // NameBelow returns the name of a listed secret in or below ns, as KEY or sub/namespace:KEY.
@@ -146,16 +145,38 @@ func (o *ReadOptions) listOptions() dsv.ListOptions {
 	return dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
 }
 
-// mayHaveValue drops the names of a layer that are known to have no value.
-func (o *ReadOptions) mayHaveValue(a *cmdutil.App, layer string, listed []dsv.Name) []dsv.Name {
-	if !o.At.IsZero() || len(listed) == 0 {
-		return listed
+// mayHaveValue merges the lists of the layers into sorted names, and drops those that are known to have no value.
+func (o *ReadOptions) mayHaveValue(a *cmdutil.App, layers []string, listed [][]dsv.Name) []string {
+	kept := map[string]bool{}
+	for i, list := range listed {
+		for _, n := range list {
+			if !n.Deleted || !o.At.IsZero() {
+				kept[NameBelow(layers[i], n)] = true
+			}
+		}
 	}
-	live := lookup.OnlyLive(a, listed)
-	if len(live) == 0 && len(o.Fallbacks) > 0 {
-		a.Note("WARNING: there is no secret in %s: all are deleted or have expired", layer)
+	for i, list := range listed {
+		if !o.At.IsZero() || len(list) == 0 {
+			continue
+		}
+		if len(o.Fallbacks) > 0 && !slices.ContainsFunc(list, func(n dsv.Name) bool { return !n.Deleted }) {
+			a.Note("WARNING: there is no secret in %s: all are deleted or have expired", layers[i])
+		}
+		leftOut := slices.DeleteFunc(list, func(n dsv.Name) bool { return kept[NameBelow(layers[i], n)] })
+		lookup.OnlyLive(a, leftOut) // It names the expired ones.
 	}
-	return live
+	return slices.Sorted(maps.Keys(kept))
+}
+
+// checkLeftOut handles a key that no layer has. If it had a value at the time of --at, a program or an environment must
+// not go without it. The other readers only warn, because scripts rely on them to give what is left.
+func (o *ReadOptions) checkLeftOut(a *cmdutil.App, missing []resolve.Override) error {
+	readsEnvironment := a.Settings.Environment != "" && a.Settings.Namespace == missing[0].Path.NS.String()
+	if !o.At.IsZero() && (o.Pinned || readsEnvironment) {
+		return resolve.CheckNoneLost(missing...)
+	}
+	resolve.ReportLeftOut(a.Note, missing...)
+	return nil
 }
 
 // getFrom reads a name from the last layer that has it. As in dsvctl run, only a secret that does not exist gives way
@@ -176,9 +197,9 @@ func (o *ReadOptions) getFrom(
 	}
 	switch {
 	case err == nil:
-		err = resolve.CheckFallThrough(a.Note, overrides, p.NS)
+		err = resolve.CheckFallThrough(a.Note, overrides, p.NS, o.At.Time)
 	case dsv.CodeOf(err) == dsv.CodeNotFound:
-		resolve.ReportLeftOut(a.Note, overrides...)
+		err = cmp.Or(o.checkLeftOut(a, overrides), err)
 	}
 	return layer, p, found, err
 }

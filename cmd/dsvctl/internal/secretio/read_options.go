@@ -18,12 +18,12 @@ import (
 
 // ReadOptions are the flags of the commands that read secrets. Each command adds those that it takes.
 type ReadOptions struct {
-	At            cmdutil.Instant
-	Consistency   dsv.Consistency
-	Fallbacks     []dsv.Namespace   // see TakesLayers
-	KeepsRotation bool              // as in resolve.Options
-	Origins       map[string]string // the layer of each name that ReadNames has read
-	warned        sync.Once         // see Get
+	At          cmdutil.Instant
+	Consistency dsv.Consistency
+	Fallbacks   []dsv.Namespace   // see TakesLayers
+	Pinned      bool              // as in resolve.Options
+	Origins     map[string]string // the layer of each name that ReadNames has read
+	warned      sync.Once         // see Get
 }
 
 // ConsistencyFlag adds --consistency to a command that reads.
@@ -72,7 +72,7 @@ func (o *ReadOptions) CheckWatch(watch bool, splay time.Duration) error {
 
 // lookup returns the namespaces, the time and the consistency with which the references of a template are resolved.
 func (o *ReadOptions) lookup(a *cmdutil.App) resolve.Options {
-	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency, KeepsRotation: o.KeepsRotation}
+	return resolve.Options{Namespace: a.Namespace, Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency, Pinned: o.Pinned}
 }
 
 // LookupFor is like lookup, for the template in a file. It refuses this project's namespace if the file belongs to
