@@ -16,8 +16,8 @@ type Request struct {
 	Flag    string // the name in --context
 	Project string // the name in the project file
 
-	// Environment is the own context of the environment that -e names. If the user has it, it counts as --context, so
-	// that no variable sends the secrets of one environment to the cluster of another.
+	// Environment is the context of the environment that -e names, unless a variable may replace it. If the user has
+	// it, it counts as --context, so that no variable sends the secrets of one environment to the cluster of another.
 	Environment string
 }
 
@@ -73,6 +73,14 @@ func (f File) Choose(r Request) (Choice, error) {
 		return Choice{Context: c, Name: name, Note: note, overrulesEnv: true}, nil
 	}
 	return Choice{Context: c, Name: name}, nil
+}
+
+// GivenAddrs returns the addresses of --addr, or else those of DSV_ADDR.
+func (f File) GivenAddrs(r Request) Addrs {
+	if len(r.Addr) > 0 {
+		return r.Addr
+	}
+	return envAddrs(f.getenv)
 }
 
 // withoutCurrent returns the choice for a command whose address comes from source, and not from the current context.

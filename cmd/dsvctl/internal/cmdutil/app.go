@@ -26,6 +26,7 @@ type App struct {
 	Waiting        *waiting.Notice
 	meter          *output.Meter
 	stepLog        *stepLog // see ReportsSteps
+	noted          []string // see noteOnce
 
 	Flags    Options // the global flags as they were given
 	Settings Settings

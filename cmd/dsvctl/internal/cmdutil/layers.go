@@ -1,6 +1,8 @@
 package cmdutil
 
 import (
+	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -89,11 +91,54 @@ func (a *App) NoteOtherCluster(ns string) {
 		return
 	}
 	for _, e := range s.Environments() {
-		if slices.Contains(e.Namespaces, ns) && s.ContextOf(e) != s.Context.Name {
-			a.Note("WARNING: %s belongs to the environment %s, which is in another cluster: give -e %[2]s to go there", ns, e.Name)
+		if slices.Contains(e.Namespaces, ns) {
+			a.noteOnce("WARNING: %s belongs to the environment %s, which is in another cluster: give -e %[2]s to go there", ns, e.Name)
 			return
 		}
 	}
+}
+
+// AnnounceChange says what a change in a namespace means for the environments of the project: that several share it,
+// or that it is of another cluster. Every command that writes calls it before it asks, writes or ends a dry run.
+func (a *App) AnnounceChange(ns string) {
+	a.NoteOtherCluster(ns)
+	if users := a.Settings.UsersOf(ns); len(users) > 1 {
+		a.noteOnce("note: %s is shared by the environments %s", ns, strings.Join(users, ", "))
+	}
+}
+
+// AnnounceTreeChange is AnnounceChange for all layers in and below a namespace. The tree "" has them all.
+func (a *App) AnnounceTreeChange(tree string) {
+	for _, e := range a.Settings.Environments() {
+		for _, layer := range e.Namespaces {
+			if tree == "" || strings.HasPrefix(layer+"/", tree+"/") {
+				a.AnnounceChange(layer)
+			}
+		}
+	}
+}
+
+func (a *App) noteOnce(format string, list ...any) {
+	if text := fmt.Sprintf(format, list...); !slices.Contains(a.noted, text) {
+		a.noted = append(a.noted, text)
+		a.Note("%s", text)
+	}
+}
+
+// RefuseEnvironment refuses the argument NAME or NAME: as a target, if it would be taken for a key or a namespace
+// although an environment has that name. Under -n, or if the project has such a layer, it is no slip.
+func (a *App) RefuseEnvironment(arg string) error {
+	name, isNamespace := strings.CutSuffix(arg, ":")
+	isLayer := func(e project.Environment) bool { return slices.Contains(e.Namespaces, name) }
+	if !a.IsEnvironment(name) || isNamespace && slices.ContainsFunc(a.Settings.Environments(), isLayer) {
+		return nil
+	}
+	e, _ := a.Settings.Environments().Get(name)
+	other := "For a key of that name, write NAMESPACE:" + name
+	if isNamespace {
+		other = "For a namespace of that name, give -n " + name + " too"
+	}
+	return Usage(fmt.Sprintf("%s is an environment of the project: for its last layer, write %s: with the colon. %s", name, e.Own(), other))
 }
 
 // NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces.
@@ -105,7 +150,8 @@ func (a *App) NoteDroppedLayers() {
 	given := lists.Map(s.Namespaces(), BareNamespace)
 	own := given[len(given)-1]
 	stack := s.StackOf(own)
-	if stack.Own() == "" && a.Flags.Namespace != "" && !slices.Contains(s.selected.Namespaces, own) {
+	isSibling := path.Dir(own) == path.Dir(s.selected.Own())
+	if stack.Own() == "" && a.Flags.Namespace != "" && isSibling && !slices.Contains(s.selected.Namespaces, own) {
 		stack = s.selected
 	}
 	dropped := lists.FilterMap(stack.Namespaces, func(ns string) (string, bool) {

@@ -22,18 +22,14 @@ func loadContext(a *App, file Options) Options {
 	s := &a.Settings
 	projectErr := s.findProject(a.Getenv)
 	environmentErr := s.chooseEnvironment(a.Flags, a.Getenv("DSV_ENVIRONMENT"))
-	var contextErr error
-	request := contexts.Request{Addr: a.Flags.Addr, Flag: a.Flags.context, Project: s.ProjectContext()}
-	if a.Flags.environment != "" {
-		request.Environment = s.selected.Context
-	}
-	s.Context, contextErr = contexts.For(a.Getenv).Choose(request)
+	contextErr := chooseContext(a)
 	a.Getenv = s.Context.Env(a.Getenv)
 	s.CheckContext = sync.OnceValue(func() error {
 		noteIgnoredSettings(a)
+		tokenErr := checkTokenVariable(a) // It must see DSV_CONTEXT as it was given.
 		run.PassContext(contexts.For(a.Getenv).ChildContext(s.Context, s.ProjectContext()), a.Getenv("DSV_FINGERPRINT"))
 		run.PassEnvironment(s.childEnvironment())
-		return cmp.Or(projectErr, environmentErr, contextErr)
+		return cmp.Or(projectErr, environmentErr, contextErr, tokenErr)
 	})
 
 	if c := s.Context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
@@ -103,15 +99,12 @@ func (a *App) ContextClient(name, tokenFile string) (*client.Client, error) {
 	return other.Client()
 }
 
-// inContext returns a copy of the app with the settings for ContextClient. The name "" stands for the current context.
+// inContext returns a copy of the app with the settings for ContextClient.
 // otherAdvice begins the advice for a context that has no credential.
 func (a *App) inContext(name, tokenFile, otherAdvice string) (*App, error) {
 	all, err := contexts.For(a.Getenv).Load()
 	if err != nil {
 		return nil, err
-	}
-	if name = cmp.Or(name, all.Current); name == "" {
-		return nil, Usage("no context is current: choose one with dsvctl context use")
 	}
 	named, err := all.Get(name)
 	if err != nil {

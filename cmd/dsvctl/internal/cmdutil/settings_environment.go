@@ -44,10 +44,11 @@ func (p *projectSettings) findEnvironment(name string) (project.Environment, err
 }
 
 // chooseNamespace returns the command's namespace, and sets its layers. variable is DSV_NAMESPACE, and usual the
-// namespace of the context or of config.yaml.
+// namespace of the context or of config.yaml. The variable beats DSV_ENVIRONMENT: a program of dsvctl run inherits only
+// the latter, so it has set the former itself.
 func (p *projectSettings) chooseNamespace(flags Options, variable, usual string) string {
 	given := flags.Namespace
-	if !p.isChosen {
+	if flags.environment == "" {
 		given = cmp.Or(given, variable)
 	}
 	p.explicit = given != ""
@@ -73,19 +74,6 @@ func (p *projectSettings) Environments() project.Environments {
 	return p.Project.Environments
 }
 
-// ProjectContext returns the context that the project file names for this command, or "".
-func (p *projectSettings) ProjectContext() string { return p.ContextOf(p.selected) }
-
-// ContextOf returns the context that the project file names for an environment, or "".
-func (p *projectSettings) ContextOf(e project.Environment) string {
-	return cmp.Or(e.Context, p.Project.Context)
-}
-
-// SharesCluster reports whether an environment of the project lies in the cluster of this command.
-func (p *projectSettings) SharesCluster(e project.Environment) bool {
-	return p.ContextOf(e) == p.ProjectContext()
-}
-
 // childEnvironment returns the DSV_ENVIRONMENT that keeps a nested dsvctl from falling back to the default.
 func (p *projectSettings) childEnvironment() string {
 	if !p.isChosen {
@@ -100,12 +88,12 @@ func noteOverriddenEnvironment(a *App) {
 	switch {
 	case a.Getenv("DSV_NAMESPACE") == "" || a.Flags.Namespace != "" || a.Flags.environment != "" || s.selected.Own() == "":
 	case s.isChosen:
-		a.Note("note: DSV_ENVIRONMENT overrides DSV_NAMESPACE")
+		a.Note("note: DSV_NAMESPACE overrides the environment %s of DSV_ENVIRONMENT: unset it, or give -e %[1]s", s.selected.Name)
 	default:
 		a.Note("note: DSV_NAMESPACE overrides the namespaces of %s: unset it to use those", s.Project.Path)
 	}
 	own := s.selected.Context
-	if own != "" && a.Flags.context == "" && s.Context.Name != "" && s.Context.Name != own {
+	if own != "" && a.Flags.context == "" && s.Context.Name != "" && s.Context.Name != own && s.unknown == nil {
 		a.Note("note: the environment %s names the context %s, but DSV_CONTEXT sends this command to %s", s.selected.Name, own, s.Context.Name)
 	}
 }
@@ -125,17 +113,23 @@ func (a *App) IsEnvironment(arg string) bool {
 }
 
 // InEnvironment returns the app and the client for an environment that an argument names. c is the command's own
-// client, which serves the environments of its cluster. Any other gets only the credentials of its own context.
+// client, which serves the environments of its context. Any other gets only the credentials of its own context.
 func (a *App) InEnvironment(c *client.Client, name string) (*App, *client.Client, error) {
 	e, err := a.Settings.findEnvironment(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	other := new(*a)
-	if !a.Settings.SharesCluster(e) {
-		if other, err = a.inContext(a.Settings.ContextOf(e), "", ""); err != nil {
-			return nil, nil, fmt.Errorf("the environment %s is in another cluster: %w", name, err)
+	addr := a.Settings.addr
+	if !a.Settings.usesContextOf(e) {
+		own := a.Settings.savedContextOf(e)
+		if own == "" {
+			return nil, nil, Usage("the environment " + name + " has no context: give it one with dsvctl setup -e " + name + " --context NAME")
 		}
+		if other, err = a.inContext(own, "", ""); err != nil {
+			return nil, nil, fmt.Errorf("the environment %s has another context: %w", name, err)
+		}
+		addr = other.Settings.Addr
 		other.Settings.Context.Name = other.Settings.PinnedBy
 		if c, err = other.Client(); err != nil {
 			return nil, nil, err
@@ -145,6 +139,9 @@ func (a *App) InEnvironment(c *client.Client, name string) (*App, *client.Client
 	s.Output = a.Settings.Output
 	s.projectSettings = a.Settings.projectSettings
 	s.selected = e
+	s.host = e
+	s.addr = addr
+	s.unknown = nil
 	s.isChosen = true
 	s.Namespace = s.chooseNamespace(Options{}, "", "")
 	return other, c, nil

@@ -24,7 +24,8 @@ type projectSettings struct {
 
 	selected project.Environment // that of -e or DSV_ENVIRONMENT, or else the default
 	isChosen bool                // -e or DSV_ENVIRONMENT has named it
-	unknown  error               // says that the project does not have the one that was named
+	unknown  error               // says that the project does not have the one that was named, or not in this cluster
+	clusterSettings
 
 	trust      project.Trust
 	workDir    string

@@ -76,6 +76,7 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 	if err := a.Settings.CheckTemplate(s.template.Out); err != nil {
 		return err
 	}
+	a.AnnounceChange(e.NS.String())
 	if !s.update || !s.question.IsDue() {
 		return nil
 	}

@@ -180,6 +180,9 @@ its secrets is locked, nothing is purged.
 		if mount.Path != path.String() {
 			return cmdutil.Usage(path.String() + " is no mount: it lies in the mount " + mount.Path)
 		}
+		if !keep {
+			a.AnnounceTreeChange(path.String())
+		}
 		if keep || mount.Adopted {
 			err = prompt.ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes || keep)
 		} else {

@@ -44,6 +44,11 @@ and docs/reference/rotation.md the keys of the file.`,
 		if o.Check && o.Now {
 			return cmdutil.Usage("--check changes nothing, so it does not go with --now")
 		}
+		for _, e := range entries {
+			if !o.Check {
+				a.AnnounceChange(e.Secret.NS.String())
+			}
+		}
 		var err error
 		if o.Audit, err = a.AuditClient(c); err != nil {
 			return err

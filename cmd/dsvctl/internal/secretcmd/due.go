@@ -95,7 +95,7 @@ func setDue(ctx context.Context, c *client.Client, p dsv.Path, due dsv.Time, rea
 
 func secretDue(a *cmdutil.App) *cobra.Command {
 	var ifVersion func() *uint64
-	cmd := secretio.OnSecret(a, &cobra.Command{
+	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "due [NS:]KEY WHEN|none|certificate", Short: "Set or remove the date by which a secret needs a new value", Args: cmdutil.Args(2, 2),
 		Long: `Set the due date of a secret's value, as a date or a time from now. none removes
 it. certificate reads the value, and uses the earliest expiry of the

@@ -27,7 +27,7 @@ func secretGenerate(a *cmdutil.App) *cobra.Command {
 	var flags generateOptions
 	var ifVersion func() *uint64
 	var version versionOptions
-	cmd := secretio.OnSecret(a, &cobra.Command{
+	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: cmdutil.Args(1, 1),
 		Long: `Create a secret with a random value, which is not shown.
 

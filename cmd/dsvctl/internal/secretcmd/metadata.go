@@ -51,7 +51,7 @@ func secretMetadata(a *cmdutil.App) *cobra.Command {
 
 func secretLabel(a *cmdutil.App) *cobra.Command {
 	change := dsv.MetadataChange{IfExists: true}
-	cmd := secretio.OnSecret(a, &cobra.Command{
+	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "label [NS:]KEY NAME=VALUE… NAME-…", Short: "Set or remove labels of a secret", Args: cmdutil.Args(1, 1+dsv.MaxLabels),
 		Long: `Set labels with NAME=VALUE, and remove them with NAME-. This creates no version.
 Labels are not secret: whoever may list, read or write the secret sees them.`,
@@ -116,10 +116,13 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		changes := change != dsv.LimitsChange{}
+		if changes {
+			a.AnnounceChange(p.NS.String())
+		}
 		if err := confirmTrimming(q, change, p.String(), p.String()); err != nil {
 			return err
 		}
-		changes := change != dsv.LimitsChange{}
 		if changes {
 			if _, err := c.SetMetadata(cmd.Context(), p, dsv.MetadataChange{LimitsChange: change, IfExists: true}, nil); err != nil {
 				return err

@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/terminal"
@@ -52,6 +51,9 @@ import on the new one, and list for a namespace. Without observe it cannot tell
 who gains access, so it asks at a terminal.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
+		if err := a.RefuseEnvironment(list[1]); err != nil {
+			return err
+		}
 		m := &transfer.Move{Client: c, Below: o.recursive, DropDeleted: o.dropDeleted, Note: a.Note}
 		if m.From, m.To, err = o.names(a, list[0], list[1]); err != nil {
 			return err
@@ -101,6 +103,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		source = m.From.NS.String()
 		lookup.NoteLeftOut(ctx, a, m.Client, source, o.recursive)
 	}
+	o.announce(a, m)
 	if err := m.Plan(ctx); err != nil {
 		return err
 	}
@@ -113,7 +116,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	for _, cost := range m.Costs {
 		a.Note("note: %s", cost)
 	}
-	noteAffectedLayers(a, m)
+	noteEmptiedLayers(a, m)
 	count := output.Pluralize(len(m.Secrets), "secret")
 	if o.dryRun {
 		a.Note("would move %s", count)
@@ -132,12 +135,20 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	return nil
 }
 
-// noteAffectedLayers names the layers of the project that a move empties, and the shared ones that it changes.
-func noteAffectedLayers(a *cmdutil.App, m *transfer.Move) {
-	if !m.From.Key.IsZero() {
-		for _, ns := range slices.Compact([]dsv.Namespace{m.From.NS, m.To.NS}) {
-			secretio.NoteSharing(a, ns)
+// announce announces the change on both sides.
+func (o *moveOptions) announce(a *cmdutil.App, m *transfer.Move) {
+	for _, ns := range []dsv.Namespace{m.From.NS, m.To.NS} {
+		if o.recursive {
+			a.AnnounceTreeChange(ns.String())
+		} else {
+			a.AnnounceChange(ns.String())
 		}
+	}
+}
+
+// noteEmptiedLayers names the layers of the project that a move empties.
+func noteEmptiedLayers(a *cmdutil.App, m *transfer.Move) {
+	if !m.From.Key.IsZero() {
 		return
 	}
 	var emptied []string

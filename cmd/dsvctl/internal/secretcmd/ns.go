@@ -74,6 +74,9 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 		if cmd.Flags().Changed("no-destroy") {
 			change.NoDestroy = noDestroy
 		}
+		if change != (dsv.LimitsChange{}) {
+			a.AnnounceTreeChange(ns.String())
+		}
 		if err := confirmTrimming(q, change, ns.String(), "each secret in and below "+ns.String()); err != nil {
 			return err
 		}

@@ -25,7 +25,6 @@ func secretDelete(a *cmdutil.App) *cobra.Command {
 		Use: "delete ([NS:]KEY | -r NS:)", Short: "Delete a secret; its history stays and undelete brings it back", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret delete shop/dev:OLD_KEY\n  dsvctl secret delete -r shop/dev: --dry-run",
 	}, printChanged(a, "deleted", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
-		secretio.NoteSharing(a, p.NS)
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
@@ -101,7 +100,7 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 
 func secretPurge(a *cmdutil.App) *cobra.Command {
 	var o treeOptions
-	cmd := secretio.OnSecret(a, &cobra.Command{
+	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "purge ([NS:]KEY | -r NS:)", Short: "Destroy all versions, and remove the history, labels and limits", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret purge shop/dev:OLD_KEY\n  dsvctl secret purge -r shop/dev: --dry-run",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
@@ -165,7 +164,6 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 
 // confirmLossOf is [prompt.ConfirmLoss] for one secret. It returns the offset from before its question.
 func confirmLossOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
-	secretio.NoteSharing(a, p.NS)
 	promptedAt, err := offsetIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
 	if err != nil {
 		return promptedAt, err

@@ -55,6 +55,7 @@ func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, recursiveUs
 		if err := cmdutil.RefuseFlags(cmd, "is for one secret, and does not go with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
 			return err
 		}
+		a.AnnounceTreeChange(name)
 		return onTree(name)
 	}
 }

@@ -26,7 +26,7 @@ type rollbackOptions struct {
 func secretRollback(a *cmdutil.App) *cobra.Command {
 	var flags rollbackOptions
 	var ifVersion func() *uint64
-	cmd := secretio.OnSecret(a, &cobra.Command{
+	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: cmdutil.Args(1, 1),
 		Long: `Make an earlier value of a secret its newest version. To bring back a password
 that a rotation has retired, give --allow-ended.

@@ -41,13 +41,13 @@ func versionWriteCommand(a *cmdutil.App, cmd *cobra.Command, write writeBody) *c
 	return writeCommand(a, cmd, printResult, write)
 }
 
-// writeCommand is like [secretio.OnSecret], for a command that makes one write. It adds the flags that all of these
+// writeCommand is like [secretio.ChangesSecret], for a command that makes one write. It adds the flags that all of these
 // share, and prints the result.
 func writeCommand(a *cmdutil.App, cmd *cobra.Command, printResult func(dsv.Path, dsv.Written, error) error, write writeBody) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := ifVersionFlag(cmd)
 	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
-	return secretio.OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+	return secretio.ChangesSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		o.IfVersion = ifVersion()
 		w, err := write(cmd, c, p, &o)
 		return printResult(p, w, err)

@@ -31,6 +31,7 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 	if err := secretio.RefuseEmptyLists(cmd); err != nil {
 		return err
 	}
+	a.AnnounceChange(ns.String())
 	ctx := cmd.Context()
 	at := dsv.Time{Time: o.At.Time}
 	r := transfer.Rollback{Undo: transfer.Undo{Client: c, Note: a.Note}, Namespace: ns, At: at.Time, Except: o.except}

@@ -36,16 +36,9 @@ func noteOverrides(ctx context.Context, a *cmdutil.App, c *client.Client, rows [
 		for key, layer := range scope.ReportOverrides(ctx, c, a.Note, written[ns], verb) {
 			hidden[dsv.Path{NS: ns, Key: key}.String()] = layer.String()
 		}
-		NoteSharing(a, ns)
+		a.AnnounceChange(ns.String())
 	}
 	return hidden
-}
-
-// NoteSharing says if a change in a namespace reaches several environments of the project.
-func NoteSharing(a *cmdutil.App, ns dsv.Namespace) {
-	if users := a.Settings.UsersOf(ns.String()); len(users) > 1 {
-		a.Note("note: %s is shared by the environments %s", ns, strings.Join(users, ", "))
-	}
 }
 
 // LayerBelow returns the lower layer whose value the secret p of a named environment hides, or would hide. It returns

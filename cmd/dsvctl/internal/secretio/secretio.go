@@ -14,6 +14,14 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 )
 
+// ChangesSecret is OnSecret for a command that writes. It announces the change.
+func ChangesSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
+	return OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		a.AnnounceChange(p.NS.String())
+		return run(cmd, c, p)
+	})
+}
+
 // OnSecret sets run as the body of cmd, whose first argument is [NS:]KEY.
 func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
 	cmd.ValidArgsFunction = complete.Keys(a)

@@ -45,6 +45,11 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		if o.missing && o.update {
 			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
 		}
+		if strings.HasSuffix(list[1], ":") {
+			if err := a.RefuseEnvironment(list[1]); err != nil {
+				return err
+			}
+		}
 		if a.IsEnvironment(list[0]) || a.IsEnvironment(list[1]) {
 			return o.promote(cmd, a, c, list[0], list[1])
 		}
@@ -91,7 +96,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 		return err
 	}
 	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
-	a.NoteOtherCluster(target.Namespace)
+	a.AnnounceChange(target.Namespace)
 	key := to.Key.String()
 	_, kept, err := o.leaveExisting(ctx, a, target, []string{key})
 	if err != nil {

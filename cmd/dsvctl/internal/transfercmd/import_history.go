@@ -17,6 +17,7 @@ import (
 
 // importHistory checks all names, then imports them, and then compares both sides.
 func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *client.Client, in *transfer.Importer, from string) error {
+	a.AnnounceTreeChange(in.Namespace)
 	var source migrate.Source
 	switch path, isVault := strings.CutPrefix(from, "vault:"); {
 	case migrate.IsLegacy(from):

@@ -78,7 +78,7 @@ func (o *storeOptions) storeConfirmed(
 	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
 ) error {
 	to := cmp.Or(target.Namespace, "/")
-	a.NoteOtherCluster(to)
+	a.AnnounceChange(to)
 	plan, err := target.Check(ctx, from, all, attrs)
 	if err != nil {
 		return err
