@@ -29,6 +29,7 @@ type App struct {
 	meter          *output.Meter
 	stepLog        *stepLog            // see ReportsSteps
 	warnOfLag      func(time.Duration) // nil unless the command reads with --consistency local
+	noted          []string            // see noteOnce
 
 	Flags    Options // the global flags as they were given
 	Settings Settings
