@@ -72,6 +72,7 @@
 //   - Level 7: attachments that only a purge ends, if_unchanged_since on every operation, no_destroy, the exposure
 //     of an imported version, Replaced.moved and the sync mark of a SET_LIMITS. For access: the check digits of
 //     accessors, and end-to-end issuers.
+//   - Level 8: one check for each transaction of a GROUP. Updates have a check from this level on.
 //
 // A node stops before a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // continues from there once a later version runs. Only the operator can stop a node in this way.

@@ -20,13 +20,13 @@ const (
 // GroupOps returns how many operations a GROUP may have where a value has n shards.
 func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
 
-// Groupable reports whether a GROUP may have this transaction: each of its operations changes only a few rows.
-func (p *Prepare) Groupable() bool { return p.Batchable() && len(p.Checks) == 0 }
-
-// Batchable reports whether this transaction may be prepared together with others, under one signature of each holder.
-// If it has a check, it still needs a COMMIT of its own.
-func (p *Prepare) Batchable() bool {
-	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= 1
+// Groupable reports whether a GROUP may have this transaction at a level: it reads and changes only a few rows.
+func (p *Prepare) Groupable(level uint32) bool {
+	maxChecks := 0
+	if level >= GroupedCheckLevel {
+		maxChecks = 1
+	}
+	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= maxChecks
 	return p.void == "" && small && !slices.ContainsFunc(p.Msg.GetOps(), needsOwnRecord)
 }
 
@@ -90,7 +90,7 @@ func DecodeCommits(rec *metapb.Record, n int, signed func(Root) bool, read func(
 }
 
 // readGroup verifies the signatures for the first COMMIT only. They hold for the others, since each path must lead
-// to the same root.
+// to the same root. What depends on the active level is left to machine.group.
 func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]byte) *Prepare) []*Commit {
 	if len(group.GetAcks()) > n {
 		return nil
@@ -111,7 +111,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]b
 			signedRoot = root
 		}
 		ops += len(commit.Keys)
-		if !ok || root != signedRoot || !commit.Groupable() || ops > GroupOps(n) {
+		if !ok || root != signedRoot || !commit.Groupable(Level) || ops > GroupOps(n) {
 			return nil
 		}
 		commits = append(commits, commit)
@@ -133,7 +133,8 @@ func (m *machine) group(conf Config) error {
 		return m.void(VoidVersion)
 	}
 	commits := m.commitsOfRecord(conf)
-	if slices.ContainsFunc(commits, func(c *Commit) bool { return c.Void(conf) != "" || c.Tx.Partition != m.p }) {
+	neverCounts := func(c *Commit) bool { return c.Void(conf) != "" || c.Tx.Partition != m.p || !c.Groupable(conf.Level) }
+	if slices.ContainsFunc(commits, neverCounts) {
 		return m.void(VoidMalformed)
 	}
 	all := Effects{Void: VoidMalformed, Grouped: make([]CommitResult, len(commits))}

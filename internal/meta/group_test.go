@@ -55,6 +55,31 @@ func TestGroupDecidesEachCommitInOrder(t *testing.T) {
 	}
 }
 
+func TestChecksInAGroup(t *testing.T) {
+	// The first put makes version 1, which the checks of the later ones must see.
+	group := func(w *world, checksEach int) Effects {
+		commits := lists.Map([]uint64{0, 0, 1}, func(live uint64) *metapb.Commit {
+			return w.commitOf(w.begin([]*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) {
+				p.Checks = []*metapb.Check{{Key: "A", Version: live}, {Key: "B"}}[:checksEach]
+			}))
+		})
+		record, _ := CommitRecord(w.signTogether(commits...))
+		return w.do(record)
+	}
+	got := lists.Map(group(newWorld(t), 1).Grouped, func(v CommitResult) dsv.Code { return v.Decided.Status.Code })
+	if want := []dsv.Code{"", dsv.CodeVersionMismatch, ""}; !slices.Equal(got, want) {
+		t.Errorf("codes %q, want %q", got, want)
+	}
+	for name, eff := range map[string]Effects{
+		"two checks":      group(newWorld(t), 2),
+		"below the level": group(worldAt(t, GroupedCheckLevel-1), 1),
+	} {
+		if eff.Void != VoidMalformed || decided(eff) > 0 {
+			t.Errorf("%s: %+v", name, eff)
+		}
+	}
+}
+
 func TestGroupLendsNoSignatures(t *testing.T) {
 	w := newWorld(t)
 	record, _ := CommitRecord(w.commitsOf(w.op(put, "A"), w.op(put, "B")))

@@ -65,4 +65,10 @@ const (
 	GoneLevel = 7
 	// AttachedLevel is the level from which only a purge ends the attachment of a rotation record to its secret.
 	AttachedLevel = 7
+
+	// GroupedCheckLevel is the level from which each transaction of a GROUP may have one check.
+	GroupedCheckLevel = 8
+	// UpdateCheckLevel is the level from which an update has a check of the version that it was compared with. The log
+	// would accept that earlier, but not in a GROUP, and a gateway of release 0.5 takes its rejection for the outcome.
+	UpdateCheckLevel = 8
 )

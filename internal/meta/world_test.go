@@ -97,7 +97,13 @@ func bareWorld(t testing.TB) *world {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
+	return worldAt(t, Level)
+}
+
+func worldAt(t testing.TB, level uint32) *world {
+	t.Helper()
 	w := bareWorld(t)
+	w.cfg.Level = level
 	w.do(first(&w.cfg))
 	for i, m := range w.cfg.Members {
 		if eff := w.do(w.join(m, 1, i+1)); eff.Void != "" {

@@ -18,15 +18,21 @@ type storedHeader struct {
 	Upgrades [][]byte `json:"upgrades,omitempty"` // the CONFIGs that follow Configs
 	// LaterUpgrades follow Upgrades, and have levels above lastLevelInUpgrades.
 	LaterUpgrades [][]byte `json:"later_upgrades,omitempty"`
+	// UpgradesFrom8 follow LaterUpgrades, and have levels above lastLevelInLaterUpgrades.
+	UpgradesFrom8 [][]byte `json:"upgrades_from_8,omitempty"`
 }
 
 // lastLevelInUpgrades is the level of release 0.4, whose dsvctl reads Upgrades and refuses a higher level there.
 const lastLevelInUpgrades = 6
 
+// lastLevelInLaterUpgrades is the same for release 0.5 and LaterUpgrades.
+const lastLevelInLaterUpgrades = 7
+
 // stored returns h as it is written.
 func (h Header) stored() storedHeader {
 	all := h.Configs
 	firstLater := len(all)
+	firstFrom8 := len(all)
 	newest, _ := h.Config() // No reader accepts a faulty chain, wherever it is split.
 	for len(h.Configs) > 1 {
 		earlier := h.Configs[:len(h.Configs)-1]
@@ -37,15 +43,23 @@ func (h Header) stored() storedHeader {
 		if newest.Level > lastLevelInUpgrades {
 			firstLater = len(earlier)
 		}
+		if newest.Level > lastLevelInLaterUpgrades {
+			firstFrom8 = len(earlier)
+		}
 		h.Configs = earlier
 		newest = before
 	}
-	return storedHeader{Header: h, Upgrades: all[len(h.Configs):firstLater], LaterUpgrades: all[firstLater:]}
+	return storedHeader{
+		Header:        h,
+		Upgrades:      all[len(h.Configs):firstLater],
+		LaterUpgrades: all[firstLater:firstFrom8],
+		UpgradesFrom8: all[firstFrom8:],
+	}
 }
 
 // merged returns the Header with all its CONFIGs, which are not verified yet.
 func (s storedHeader) merged() Header {
-	s.Configs = slices.Concat(s.Configs, s.Upgrades, s.LaterUpgrades)
+	s.Configs = slices.Concat(s.Configs, s.Upgrades, s.LaterUpgrades, s.UpgradesFrom8)
 	return s.Header
 }
 

@@ -122,7 +122,7 @@ func (p *Peers) readGroup(
 			return nil, errMessage
 		}
 		prepare, err := local.Shards.DecodePrepare(m.Prepare)
-		if err == nil && prepare.Batchable() && p.authorizePrepare(sleep.Canceled, local, prepare, m.Proof) == nil {
+		if err == nil && prepare.Groupable(meta.Level) && p.authorizePrepare(sleep.Canceled, local, prepare, m.Proof) == nil {
 			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}

@@ -277,15 +277,7 @@ func (g *group) commitReady() {
 		}
 	}
 	for _, members := range byPartition(ready) {
-		var shared []*attempt
-		for _, a := range members {
-			if a.prepare.Groupable() {
-				shared = append(shared, a)
-			} else {
-				g.commit([]*attempt{a})
-			}
-		}
-		g.commit(shared)
+		g.commit(members)
 	}
 	g.release(func(a *attempt) bool { return slices.Contains(ready, a) })
 }

@@ -3,7 +3,8 @@
 #
 # The default installation of site.sh lives through its worst days, under load and with the commands of the manual.
 # The days are functions of this file, and the files *_steps.sh have what the operator does on them.
-# If the first day is the upgrade, the cluster begins with the release before.
+# If the first day is the upgrade, the cluster begins with the release before. The rollback needs that, and ends
+# by raising the format level.
 #
 # Each machine writes to an ext4 of its own on a loop device, which a power cut shuts down. So it loses what it has
 # not synced.
@@ -12,6 +13,10 @@ cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
 days=${*:-upgrade rollback retention restarts renewal expiry power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
+if [[ $days == *rollback* && $days != upgrade* ]]; then
+	echo "$script: a new cluster has a format level from which it cannot roll back: begin with the day upgrade" >&2
+	exit 2
+fi
 
 new_disk() {
 	rm -f "$work/$1.img"

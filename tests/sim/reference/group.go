@@ -25,10 +25,14 @@ func (m *Machine) group(g *metapb.Group) (outcomes []*metapb.TxRow) {
 }
 
 func (m *Machine) wellFormedGroup(g *metapb.Group) bool {
+	maxChecks := 0
+	if m.config.Level >= 8 {
+		maxChecks = 1
+	}
 	ops, roots := 0, map[[32]byte]bool{}
 	for _, c := range g.Commits {
 		p := new(metapb.Prepare)
-		if len(c.Prepare) > 8192 || !read(c.Prepare, p) || len(p.Checks) > 0 || !m.wellFormed(p) {
+		if len(c.Prepare) > 8192 || !read(c.Prepare, p) || len(p.Checks) > maxChecks || !m.wellFormed(p) {
 			return false
 		}
 		id, err := dsv.TxIDFromBytes(p.Txid)

@@ -13,7 +13,7 @@ import (
 func TestRandomGroups(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range *seeds {
-		a := newAuthorAt(seed, meta.GroupLevel)
+		a := newAuthorAt(seed, []uint32{meta.GroupLevel, meta.GroupedCheckLevel - 1, meta.GroupedCheckLevel}[seed%3])
 		a.options = seed%2 == 1
 		for range 150 {
 			a.group()
@@ -43,7 +43,9 @@ func (a *author) groupablePrepare() *metapb.Prepare {
 		return !is(op, create, update, put, remove, keep) || options(op).Metadata != nil
 	}
 	for {
-		if p := a.prepare(); len(p.Checks) == 0 && !slices.ContainsFunc(p.Ops, unfit) || a.odds(40) {
+		p := a.prepare()
+		fewChecks := len(p.Checks) == 0 || a.m.config.GetLevel() >= meta.GroupedCheckLevel || a.odds(4)
+		if fewChecks && !slices.ContainsFunc(p.Ops, unfit) || a.odds(40) {
 			return p
 		}
 	}

@@ -1,7 +1,7 @@
 // Package reference is a second machine for the records of a partition. It follows docs/design/protocol.md, the
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
 // Only compare.go imports internal/meta: start with Compare, or with Replay for the control topic and
-// for a log that is trimmed or rebuilt. It knows the levels up to 7.
+// for a log that is trimmed or rebuilt. It knows the levels up to 8.
 package reference
 
 import (
