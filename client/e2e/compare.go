@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/shard"
 )
@@ -80,18 +81,21 @@ func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginRe
 // compareValue compares the write with the current value, if the caller may read that. It needs no read if the holder
 // that has begun the attempt reports a version of another size.
 func (t *transaction) compareValue(ctx context.Context, c *cluster, begun direct.BeginResponse) (request.Observation, error) {
-	if t.compare == request.CompareNothing || begun.Unreadable && !t.distrustsBegin {
+	// Below that level, no check would show that Begin has reported an outdated version.
+	distrustsBegin := t.distrustsBegin || begun.Trims && c.Level < meta.UpdateCheckLevel
+	if t.compare == request.CompareNothing || begun.Unreadable && !distrustsBegin {
 		return request.Observation{}, nil
 	}
-	if begun.Live == nil || t.distrustsBegin {
+	if distrustsBegin {
 		mayRead, err := t.s.allowed(ctx, auth.Read, []dsv.Path{t.Path(0)})
 		if err != nil || !mayRead(t.Path(0)) {
 			return request.Observation{}, err
 		}
 	} else if begun.PaddedSize != shard.PaddedSize(t.Ops[0].Value.Len()) {
-		return request.Observation{Compared: true, Live: *begun.Live}, nil
+		return request.Observation{Compared: true, Live: begun.Live}, nil
 	}
-	found, err := request.ReadToCompare(ctx, func() bool { return begun.Trims }, func(ctx context.Context) (request.Observation, error) {
+	trims := func() bool { return begun.Trims }
+	found, err := request.ReadToCompare(ctx, c.Level, trims, func(ctx context.Context) (request.Observation, error) {
 		return t.observe(ctx, c)
 	})
 	if dsv.KindOf(err) == dsv.KindDenied { // The holders will decide whether the caller may write.
@@ -109,7 +113,7 @@ func (t *transaction) observe(ctx context.Context, c *cluster) (request.Observat
 		return request.Observation{}, err
 	}
 	item := got.items[0]
-	found := request.Observation{Compared: true, Pending: got.pending, MayRemove: got.mayRemove}
+	found := request.Observation{Compared: true, Pending: got.pending, Undecided: got.pending, MayRemove: got.mayRemove}
 	if item.Current == nil {
 		return found, nil
 	}

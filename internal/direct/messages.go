@@ -140,8 +140,8 @@ type BeginResponse struct {
 	Trims      bool          `json:"trims,omitempty"`       // writes of that secret destroy old versions
 
 	// An earlier release sets neither of these.
-	Unreadable bool    `json:"unreadable,omitempty"` // the caller may not read the first secret
-	Live       *uint64 `json:"live,omitempty"`       // otherwise, the number of its live version, or 0 if it has none
+	Unreadable bool   `json:"unreadable,omitempty"` // the caller may not read the first secret
+	Live       uint64 `json:"live,omitempty"`       // otherwise, the number of its live version, or 0 if it has none
 }
 
 // Prepare is the first part of a prepare request. The PREPARE and the holder's shards follow it.

@@ -39,17 +39,30 @@ type Observation struct {
 	Position dsv.Position
 
 	Pending   bool // an undecided write may change the secret, or a dishonest holder may have hidden one
+	Undecided bool // Pending is set because of a write, which will be decided or expire
 	MayRemove bool // such a write may do more than add a version
 	Confirmed bool // the log has confirmed that Same is the newest version
 }
 
+// inDoubt reports whether the update has found its own value, and must wait for the verdict of an undecided write.
+func (o Observation) inDoubt(level uint32, trims func() bool) bool {
+	switch {
+	case o.Same == nil:
+		return false
+	case level < meta.UpdateCheckLevel: // Without a check, the only other way is a new version.
+		return o.Undecided && trims()
+	}
+	return o.MayRemove // Only a new version would outlast a destroy.
+}
+
 // ReadToCompare calls read until it has compared an update with the current value of its secret. A read that fails or
-// is slow proves nothing about that value, and is repeated. So is one that finds the same value beside an undecided
-// write that may remove it, because only a new version would outlast a destroy.
+// is slow proves nothing about that value, and is repeated. So is one that an undecided write leaves in doubt.
 //
 // If the repetitions do not help, the update is written without a comparison. But if trims reports that writes destroy
 // old versions, a needless version would cost an older one, so the update fails with an error that asks for a retry.
-func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Context) (Observation, error)) (Observation, error) {
+func ReadToCompare(
+	ctx context.Context, level uint32, trims func() bool, read func(context.Context) (Observation, error),
+) (Observation, error) {
 	timeout := CompareTimeout
 	for n := 0; ; n++ {
 		short, cancel := context.WithTimeout(ctx, timeout)
@@ -58,9 +71,8 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 			timeout *= 4
 		}
 		cancel()
-		inDoubt := found.Same != nil && found.MayRemove
 		switch kind := dsv.KindOf(err); {
-		case err == nil && !inDoubt:
+		case err == nil && !found.inDoubt(level, trims):
 			return found, nil
 		case err == nil:
 			err = errInDoubt
@@ -81,6 +93,7 @@ func ReadToCompare(ctx context.Context, trims func() bool, read func(context.Con
 // Update takes an update or put through its rounds. In each round, the value is compared with the live version, and the
 // write gets a check that this version is still live. If another write has overtaken it, the log rejects it, and the
 // next round compares again. So identical updates make one version, although the log never sees a value.
+// Below meta.UpdateCheckLevel the write gets no check, so there is only one round.
 //
 // tests/faults/model/update.pml is its model. The zero Update is ready for the first round.
 type Update struct {
@@ -123,7 +136,7 @@ func (u *Update) Plan(w Write, found Observation, level uint32) *Write {
 	case found.Confirmed:
 		w.Ops = keep(op, found.Same)
 		return &w
-	case !found.Compared, disputed, level < meta.ChecksLevel:
+	case !found.Compared, disputed, level < meta.UpdateCheckLevel:
 		return &w
 	case found.Same != nil:
 		w.Ops = keep(op, found.Same)

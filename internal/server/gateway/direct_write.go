@@ -53,9 +53,8 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 		if err != nil {
 			return err
 		}
-		out.Live = new(uint64)
 		if exists && live.At(time.Now().UnixMicro()).Live() {
-			*out.Live = live.PublicNumber()
+			out.Live = live.PublicNumber()
 		}
 		out.PaddedSize = live.PaddedSize
 		out.Trims, err = meta.WritesTrim(tx, conf.Partitions, w.Path(0))

@@ -36,6 +36,7 @@ type query struct {
 	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
 	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see direct.Read.SkipPuts
 	purpose      dsv.AuditOp // what the value is read for, if it is not returned to the caller
+	needsNewest  func() bool // optional, for a comparison: see endsAtPending
 }
 
 // access returns the minimum access that the caller of a query needs.
@@ -75,6 +76,7 @@ type result struct {
 	states    map[int]state.ShardState // what the holders reported of their shards, by rank
 	position  dsv.Position
 	pending   bool // see confirmation.pending
+	undecided bool // see confirmation.undecided
 	mayRemove bool // see confirmation.mayRemove
 	lost      bool // the read has failed, although as many holders have answered as a write needs
 }
@@ -292,6 +294,7 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 		value:     value,
 		states:    r.shards.states,
 		pending:   r.pending,
+		undecided: r.undecided,
 		mayRemove: r.mayRemove,
 		position:  dsv.Position{Partition: r.partition, Offset: r.offset},
 	}, r.match.err

@@ -32,13 +32,16 @@ type confirmation struct {
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
 	pending bool
-	// mayRemove is set if a write that a holder has named, and that is pending, may do more than add a version.
+	// undecided is set in the first of these cases.
+	undecided bool
+	// mayRemove is set if such a write may do more than add a version.
 	mayRemove bool
 }
 
 // notePending records that the read does not wait for the staged writes.
 func (c *confirmation) notePending() {
-	c.pending = c.pending || c.stagedTruncated || len(c.staged) > 0
+	c.undecided = c.undecided || c.stagedTruncated || len(c.staged) > 0
+	c.pending = c.pending || c.undecided
 	c.mayRemove = c.mayRemove || c.stagedTruncated
 	for _, write := range c.staged {
 		c.mayRemove = c.mayRemove || !write.effect.OnlyAdds
@@ -89,7 +92,7 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	nothingNew := len(r.staged) == 0 && r.decidedOffset <= r.applied
 	switch err := r.catchUp(ctx); {
 	case errors.Is(err, errPending):
-		r.confirmed = true // The log will check the version that a comparison has found, so any state will do.
+		r.confirmed = true // Any state will do: see endsAtPending.
 		r.notePending()
 		return nil
 	case err != nil:
@@ -123,10 +126,20 @@ func (r *quorumRead) catchUp(ctx context.Context) error {
 // errPending ends a comparison that has met a pending write. A barrier would not make it count.
 var errPending = dsv.E(dsv.KindConflict, "pending", "another write to the secret is under way")
 
+// endsAtPending reports whether the read is a comparison that has met a pending write, and may end with the version
+// that it has matched. If that is outdated, the update's check fails, or else it makes a version that does no harm.
+func (r *quorumRead) endsAtPending() bool {
+	if r.q.purpose != dsv.AuditCompare || r.confirmed || len(r.staged) == 0 {
+		return false
+	}
+	mayBeOutdated := r.applied < r.decidedOffset
+	return !mayBeOutdated || r.q.needsNewest == nil || !r.q.needsNewest()
+}
+
 // barrier appends a BARRIER to the log and waits until it is applied here. Staged transactions no longer matter then:
 // each is either decided here, or was not acknowledged when the read began.
 func (r *quorumRead) barrier(ctx context.Context) error {
-	if r.q.purpose == dsv.AuditCompare && !r.confirmed && len(r.staged) > 0 {
+	if r.endsAtPending() {
 		return errPending
 	}
 	_, err := r.secrets.appender.Barrier(ctx, r.partition)

@@ -48,7 +48,7 @@ func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, e
 		return nil, request.Observation{}, err
 	}
 	sec.runner.Announce(u.req)
-	found, err := request.ReadToCompare(ctx, u.trims, u.observe)
+	found, err := request.ReadToCompare(ctx, u.level(), u.trims, u.observe)
 	if err != nil {
 		return nil, found, err
 	}
@@ -58,7 +58,7 @@ func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, e
 	if u.givesUp(found) {
 		return u.req, found, nil
 	}
-	write := u.Plan(u.req.Write, found, sec.partitions.ConfigOf(sec.partitions.PartitionOf(u.req.NS)).Level)
+	write := u.Plan(u.req.Write, found, u.level())
 	if write == nil {
 		return nil, found, nil
 	}
@@ -68,6 +68,14 @@ func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, e
 }
 
 func (u *update) path() dsv.Path { return u.req.Path(0) }
+
+func (u *update) level() uint32 {
+	partitions := u.secrets.partitions
+	return partitions.ConfigOf(partitions.PartitionOf(u.req.NS)).Level
+}
+
+// needsNewest reports whether a comparison with an outdated version would go unnoticed, and cost an old version.
+func (u *update) needsNewest() bool { return u.level() < meta.UpdateCheckLevel && u.trims() }
 
 // close lets the writes go on that wait for this one.
 func (u *update) close() {
@@ -133,13 +141,15 @@ func (u *update) observe(ctx context.Context) (request.Observation, error) {
 			}
 			return m, err
 		},
-		needValue: true,
-		purpose:   dsv.AuditCompare,
-		onlySize:  shard.PaddedSize(op.Value.Len()),
+		needValue:   true,
+		purpose:     dsv.AuditCompare,
+		onlySize:    shard.PaddedSize(op.Value.Len()),
+		needsNewest: u.needsNewest,
 	})
 	defer got.value.Wipe()
 	found.Position = got.position
 	found.Pending = got.pending
+	found.Undecided = got.undecided
 	found.MayRemove = got.mayRemove
 	switch {
 	case got.lost, dsv.KindOf(err) == dsv.KindNotFound:

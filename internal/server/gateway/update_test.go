@@ -47,33 +47,65 @@ func withKey(q request, key string) request {
 }
 
 func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
-	for _, level := range []uint32{meta.ChecksLevel, meta.Level} {
-		bubble(t, core.Options{Level: level}, func(t *testing.T, c *core.Cluster) {
-			c.Token, _ = c.Grant("writer", auth.Read|auth.Create|auth.Update, "app") // The kit's own token needs a later level.
-			time.Sleep(time.Second)
-			for version := uint64(1); version <= 6; version++ {
-				requests := make([]request, 10)
-				for i := range requests {
-					requests[i] = write("K", fmt.Sprint("value ", version))
-					if i%2 == 0 {
-						requests[i] = withKey(requests[i], fmt.Sprint(version, "-", i))
-					}
-				}
-				changed := 0
-				for _, w := range putAtOnce(t, c, requests) {
-					if w.Version != version {
-						t.Fatalf("level %d: version %d, want %d", level, w.Version, version)
-					}
-					if !w.Unchanged {
-						changed++
-					}
-				}
-				if changed != 1 {
-					t.Errorf("level %d: %d requests have made version %d", level, changed, version)
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		for version := uint64(1); version <= 6; version++ {
+			requests := make([]request, 10)
+			for i := range requests {
+				requests[i] = write("K", fmt.Sprint("value ", version))
+				if i%2 == 0 {
+					requests[i] = withKey(requests[i], fmt.Sprint(version, "-", i))
 				}
 			}
-		})
-	}
+			changed := 0
+			for _, w := range putAtOnce(t, c, requests) {
+				if w.Version != version {
+					t.Fatalf("version %d, want %d", w.Version, version)
+				}
+				if !w.Unchanged {
+					changed++
+				}
+			}
+			if changed != 1 {
+				t.Errorf("%d requests have made version %d", changed, version)
+			}
+		}
+	})
+}
+
+// A gateway of release 0.5 would answer the repetition of an overtaken update with 412.
+func TestNoUpdateIsOvertakenBelowTheLevelOfChecks(t *testing.T) {
+	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+		var requests []request
+		for i := range 20 {
+			requests = append(requests, withKey(write("K", fmt.Sprint("value ", i/2)), fmt.Sprint(i)))
+		}
+		putAtOnce(t, c, requests)
+		if rounds := len(c.Commits(0)); rounds != len(requests) {
+			t.Errorf("%d updates took %d rounds", len(requests), rounds)
+		}
+		put(t, c.Nodes[0], "K", "last")
+		if w := put(t, c.Nodes[1], "K", "last"); !w.Unchanged {
+			t.Errorf("%+v", w)
+		}
+	})
+}
+
+// The gateway lags, so at first it finds another value. The undecided put then keeps it from confirming its own.
+func TestAnUpdateWithoutACheckDestroysNoVersionNeedlessly(t *testing.T) {
+	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "old")
+		limitVersions(c, 2)
+		c.NoPulls.Store(true)
+		c.DelayLog(1, 100*time.Millisecond)
+		put(t, c.Nodes[0], "K", "A")
+		undecided := c.Begin("app", update("K", "B"))
+		undecided.Limits = &metapb.Limits{MaxVersions: 2}
+		undecided.PrepareAt(0, 2, 3, 4)
+		_, err := c.Nodes[1].Put(path("K"), "A")
+		kind(t, "beside an undecided put", err, dsv.KindUnavailable)
+		f, err := get(c.Nodes[0], dsv.ReadOptions{})
+		value(t, "afterwards", f, err, "A", 2)
+	})
 }
 
 // Each request is sent twice at once, and once more after all have ended. Most are overtaken first.

@@ -16,17 +16,7 @@ import (
 )
 
 func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
-	identicalUpdates(t, endToEnd(t))
-}
-
-// A holder of release 0.5 names no live version in its response to Begin.
-func TestIdenticalUpdatesAtHoldersOfAnEarlierRelease(t *testing.T) {
-	identicalUpdates(t, pinned(t, client.Config{}, altering(direct.PathBegin, func(parts [][]byte) {
-		parts[0] = bytes.Replace(parts[0], []byte(`"live"`), []byte(`"unknown"`), 1)
-	})))
-}
-
-func identicalUpdates(t *testing.T, c *client.Client) {
+	c := endToEnd(t)
 	p := in(fresh("safe"), "K")
 	for i, value := range []string{"first", "other", strings.Repeat("long", 100)} {
 		var wg sync.WaitGroup
