@@ -241,6 +241,10 @@ func (r *run) settle(rnd *rand.Rand, q history.Request, m gateway.Meta, operatio
 			case dsv.Committed:
 				return history.Wrote(out.Results...)
 			case dsv.Rejected:
+				isUpdate := len(q.Ops) == 1 && (q.Ops[0].Kind == dsv.OpPut || q.Ops[0].Kind == dsv.OpUpdate)
+				if isUpdate && out.Code == dsv.CodeVersionMismatch { // It may have been overtaken after its caller had left.
+					return history.Nothing
+				}
 				return history.Refused(out.Code)
 			case dsv.Expired:
 				return history.Nothing
