@@ -197,7 +197,7 @@ func TestLiarsLoseNoUpdate(t *testing.T) {
 					put(t, n, "A", "a")
 					put(t, n, "K", "old")
 					time.Sleep(time.Second)
-					c.DelayLog(2, 300*time.Millisecond)
+					c.DelayLog(2, 200*time.Millisecond) // This gives the longest round trip that the manual allows.
 					for _, far := range c.Nodes[:2] {
 						c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
 					}
