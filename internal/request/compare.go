@@ -2,6 +2,7 @@ package request
 
 import (
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -15,7 +16,7 @@ type Comparison uint8
 const (
 	CompareNothing Comparison = iota // the write is never skipped
 	CompareValue
-	CompareVersion // the value, its JSON mark and any given due date are equal, and nothing expires
+	CompareVersion // the value, its JSON mark, its expiry and any given due date are equal
 )
 
 // ComparisonOf returns the comparison of a single write.
@@ -24,7 +25,7 @@ func ComparisonOf(op dsv.Op, m Meta) Comparison {
 		return CompareNothing
 	}
 	for _, field := range optionsOf(op) {
-		if field.forces && !(field.yieldsToKeepSame && m.KeepSame) {
+		if field.forces {
 			return CompareNothing
 		}
 	}
@@ -60,11 +61,30 @@ func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
 	if c == CompareNothing || !conditionHolds || value.Reveal() == nil || !value.Equal(op.Value) {
 		return false
 	}
-	expires := v.Expires != 0 || v.Limits.GetTtlS() != 0
 	refused := v.Limits.GetCasRequired() && op.IfVersion == nil
 	due := op.Options.GetDueUs()
 	sameDue := due == 0 || due == v.Due // Writing the same value does not renew it, so its due date stays.
-	return c == CompareValue || !expires && !refused && sameDue && v.JSON == op.Options.GetJson()
+	return c == CompareValue || v.hasExpiryOf(op, time.Now()) && !refused && sameDue && v.JSON == op.Options.GetJson()
+}
+
+// An update of the same value renews a secret that has a time to live. Where that would destroy an older version, it
+// is left out if it gains less than maxRenewalGain and less than 1/renewalGainShare of that time.
+const (
+	maxRenewalGain   = time.Minute
+	renewalGainShare = 100
+)
+
+// hasExpiryOf reports whether a version that op writes now would expire when v does.
+func (v Current) hasExpiryOf(op Op, now time.Time) bool {
+	ttl := time.Duration(v.Limits.GetTtlS()) * time.Second
+	switch given := op.Options.GetExpiresUs(); {
+	case given != 0 && (ttl == 0 || given <= now.Add(ttl).UnixMicro()):
+		return v.Expires == given
+	case ttl == 0:
+		return v.Expires == 0
+	}
+	gain := now.Add(ttl).Sub(time.UnixMicro(v.Expires))
+	return meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)
 }
 
 // NeedsLog reports whether the write must go to the log even if it is unchanged. Only the log stores the result under

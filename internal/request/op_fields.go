@@ -18,9 +18,8 @@ type opField struct {
 	kinds []dsv.OpKind      // the operations that take it; nil where each protocol checks that itself
 	inEnv bool              // the value of an enc() in a .env file may have it
 
-	// forces means that a write with the option is made even if its value is already current. yieldsToKeepSame means
-	// that Meta.KeepSame overrides that.
-	forces, yieldsToKeepSame bool
+	// forces means that a write with the option is made even if its value is already current.
+	forces bool
 
 	// toLog sets the option in the log's form. It is nil for a field that Op has itself, or that is not written to the log.
 	toLog func(*metapb.OpOptions, callerOp)
@@ -93,13 +92,11 @@ var opFields = []opField{
 		forces: true,
 	},
 	{
-		name:             "expires",
-		given:            func(op dsv.Op) bool { return !op.Expires.IsZero() },
-		kinds:            putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions, dsv.OpImport),
-		inEnv:            true,
-		forces:           true,
-		yieldsToKeepSame: true,
-		toLog:            func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
+		name:  "expires",
+		given: func(op dsv.Op) bool { return !op.Expires.IsZero() },
+		kinds: putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions, dsv.OpImport),
+		inEnv: true,
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
 	},
 	{
 		name:   "ttl_seconds",

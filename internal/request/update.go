@@ -158,13 +158,21 @@ func keep(op Op, same *Current) []Op {
 	}}
 }
 
-// WasOvertaken reports whether a transaction was a round of w that the log has rejected for the check that Plan adds.
-// Such a rejection is not the outcome of w.
+// WasOvertaken reports whether a transaction was a round of w that the log has rejected for what Plan adds: the
+// check, or a KEEP whose version was purged meanwhile. Such a rejection is not the outcome of w.
 func (w *Write) WasOvertaken(st meta.TxStatus) bool {
 	isUpdate := len(w.Ops) == 1 && (w.Ops[0].Kind == metapb.OpKind_UPDATE || w.Ops[0].Kind == metapb.OpKind_PUT)
-	checkFailed := st.State == meta.TxRejected && st.Code == dsv.CodeVersionMismatch && st.FailedOp == 0
+	if !isUpdate || len(w.Checks) > 0 || st.State != meta.TxRejected || st.Code != dsv.CodeVersionMismatch {
+		return false
+	}
 	sameRequest := w.IdempotencyKey == "" || slices.EqualFunc(st.Shapes, w.Ops, sameShape)
-	return isUpdate && len(w.Checks) == 0 && checkFailed && sameRequest
+	return sameRequest && (st.FailedOp == 0 || !w.Ops[0].hasCondition())
+}
+
+// hasCondition reports whether the caller has given the operation a condition that fails with a version mismatch.
+func (op Op) hasCondition() bool {
+	o := op.Options
+	return op.IfVersion != nil || o != nil && (o.IfLastVersion != nil || o.IfUnchangedSince != nil || o.IfPlain != nil)
 }
 
 // KeyAfter returns the idempotency key under which a request goes on after its round overtaken was rejected. The log
