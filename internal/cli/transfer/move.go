@@ -10,9 +10,6 @@ import (
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
-// moveStep is one step of a move, for one secret. A fault concerns only that secret, whereas an error stops the whole move.
-type moveStep func(context.Context, *MovedSecret) (*dsv.Fault, error)
-
 // Run moves what Plan has found. It purges no secret before all are copied and compared.
 func (m *Move) Run(ctx context.Context) error {
 	faults, err := collectFaults(ctx, m.Note, "copied", m.Secrets, copyAndCompare)

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -83,7 +84,7 @@ func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) err
 	if err := m.writeDropIn(BackupService, fmt.Sprintf("[Unit]\nRequiresMountsFor=%[1]s\n\n[Service]\nReadWritePaths=%[1]s\n", dir)); err != nil {
 		return err
 	}
-	return m.preparePlace(ctx, dir, user)
+	return m.preparePlace(ctx, dir, cfg.Cluster.Name+"-"+string(cfg.Node.ID), user)
 }
 
 // ensureJobKey makes the job's key unless the node knows the present one. The private half never leaves the machine.
@@ -158,13 +159,12 @@ func (m *Machine) writeJobUnits() error {
 }
 
 // preparePlace makes the directory for the backups, and gives it to the job's user unless it has files of others.
-func (m *Machine) preparePlace(ctx context.Context, dir string, user Owner) error {
+// The names of the node's backups begin with stem.
+func (m *Machine) preparePlace(ctx context.Context, dir, stem string, user Owner) error {
 	if point := m.unmounted(ctx, dir); point != "" {
 		return fmt.Errorf("%s is in /etc/fstab, and is not mounted, so the backup job cannot write to %s. Mount it, and install again", point, dir)
 	}
-	if names, err := dataIn(m.Path(dir)); err == nil && len(names) == 0 {
-		_ = makePrivateFolder(m.Path(dir), user) // A share may refuse root, and still let the job write.
-	}
+	_ = adoptPlace(m.Path(dir), stem, user) // A share may refuse root, and still let the job write.
 	if info, err := os.Stat(m.Path(dir)); err != nil || OwnerOf(info).UID != user.UID {
 		m.Printf("WARNING: %s does not belong to the user %s: see to it that this user can write there", dir, backupUser)
 	}
@@ -175,6 +175,28 @@ func (m *Machine) preparePlace(ctx context.Context, dir string, user Owner) erro
 		m.Printf("WARNING: %s is on this machine's system disk, so its backups are lost with the machine: mount a share there", dir)
 	}
 	return nil
+}
+
+// adoptPlace gives a directory and its files to the job's user, if these are all backups of one node. A machine that
+// was installed anew finds them under the number that the user had on the machine before.
+func adoptPlace(dir, stem string, user Owner) error {
+	names, err := dataIn(dir)
+	isForeign := func(name string) bool {
+		isBackup := strings.HasPrefix(name, stem+"-") && strings.HasSuffix(name, ".dsvbackup")
+		return !isBackup && !strings.HasPrefix(name, ".backup-")
+	}
+	if err != nil || slices.ContainsFunc(names, isForeign) {
+		return err
+	}
+	if info, err := os.Stat(dir); err == nil && len(names) > 0 && OwnerOf(info).UID == user.UID {
+		return nil
+	}
+	for _, name := range names {
+		if err := os.Lchown(filepath.Join(dir, name), user.UID, user.GID); err != nil {
+			return err
+		}
+	}
+	return makePrivateFolder(dir, user)
 }
 
 // startBackupJob enables and starts the timer. An enabled one is started too, since a rollback to a package without
