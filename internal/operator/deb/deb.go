@@ -52,6 +52,12 @@ func (p Package) Fits(architecture string) bool {
 	return p.Architecture == anyArchitecture || p.Architecture == architecture
 }
 
+// LacksBackupJob reports whether a package dsv is of a release before the backup jobs of `dsvctl install`.
+func (p Package) LacksBackupJob() bool {
+	const levelOfRelease05 = 7
+	return p.Name == DSV && p.Level <= levelOfRelease05
+}
+
 // ReadAll reads package files. It refuses two files for the same machine, and versions of one package that differ.
 func ReadAll(paths []string) ([]Package, error) {
 	var all []Package

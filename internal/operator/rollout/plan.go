@@ -38,6 +38,11 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	if err := cmp.Or(p.views.checkToken(), p.checkLevel()); err != nil {
 		return nil, err
 	}
+	hasJob := func(t *target) bool { return t.state.BackupJob != "" || t.job.Text != "" }
+	if slices.ContainsFunc(u.Packages, deb.Package.LacksBackupJob) && slices.ContainsFunc(targets, hasJob) {
+		u.Printf("WARNING: that package cannot run the installed backup jobs. Until the next upgrade, " +
+			"run jobs of your own: see docs/operate/backups.md#jobs-of-your-own")
+	}
 	p.addCheck("check the machines", p.checkMachines)
 	if u.Stage == setup.InService {
 		p.planInService()
