@@ -52,7 +52,7 @@ func (m *Move) findWarnings(ctx context.Context) error {
 func (m *Move) costInHistory() string {
 	if m.movesNamespace() {
 		return fmt.Sprintf("each secret keeps its versions, but the history of the namespaces in %s will begin with this move, "+
-			"and they cannot be rolled back to an earlier time. Single secrets still can", m.To.NS)
+			"and their rollback cannot go to an earlier time. That of a single secret still can", m.To.NS)
 	}
 	return fmt.Sprintf("the secret keeps its versions, but a rollback of all of %s to an earlier time will have to leave it out",
 		strings.Join(slices.Compact([]string{m.From.NS.String(), m.To.NS.String()}), " or "))
