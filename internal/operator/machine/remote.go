@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 //go:embed remote.sh
@@ -26,7 +27,7 @@ const runScript = asRoot + ` sh -c 'eval "$(head -c "$0")"'`
 // callLine returns a line that calls a function of remote.sh.
 func callLine(function string, args ...string) string {
 	for _, arg := range args {
-		function += " '" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		function += " " + setup.ShellWord(arg)
 	}
 	return function + "\n"
 }
