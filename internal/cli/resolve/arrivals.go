@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 func (s *Scope) isPinned() bool { return s.Pinned && !s.At.IsZero() }
@@ -24,6 +25,7 @@ func (s *Scope) arrivalsIn(ctx context.Context, c *client.Client, ns dsv.Namespa
 		return nil, err
 	}
 	if auth.CallerWith(me.Rules).AllowNamespace(auth.History|auth.List, ns) != nil {
+		s.unchecked = append(s.unchecked, ns)
 		return nil, nil
 	}
 	actions, err := s.actionsSince(ctx, c, ns)
@@ -52,6 +54,15 @@ func (s *Scope) arrivalsIn(ctx context.Context, c *client.Client, ns dsv.Namespa
 		}
 	}
 	return arrivals, nil
+}
+
+// warnOfUnchecked names the layers that give values, and in which arrivalsIn could not look.
+func (s *Scope) warnOfUnchecked(note output.NoteFunc, gives map[dsv.Namespace]bool) {
+	for _, ns := range s.layers() {
+		if gives[ns] && slices.Contains(s.unchecked, ns) {
+			note("WARNING: without the rights list and history on %s, a secret that was moved there after the time of --at counts too", ns)
+		}
+	}
 }
 
 // isBackdated reports whether a version counts as live at the time of the scope, but was imported later.

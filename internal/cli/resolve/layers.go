@@ -93,6 +93,7 @@ func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.No
 			refusal = cmp.Or(refusal, CheckNoneLost(at.Overrides...), checkNoneArrived(at.Overrides))
 		}
 	}
+	s.warnOfUnchecked(note, gives)
 	if err == nil && len(sought) > 0 && len(stored) == 0 && len(s.Fallbacks) > 0 {
 		s.checkIdleLayers(ctx, c, note, gives)
 	}

@@ -41,6 +41,7 @@ type Scope struct {
 	overlays  []overlay                  // see [File.Combine]
 	rotated   map[relativeVersion]uint64 // see findRotated
 	keyLayers map[dsv.Key]dsv.Namespace  // of the keys that come from a fallback
+	unchecked []dsv.Namespace            // see warnOfUnchecked
 	known     map[string]dsv.Secret      // values that were read or are to be stored; see dotenv.Lookup
 
 	absent    []string            // as in Answer
