@@ -16,11 +16,11 @@ programs=./cmd/...
 [ "$(go env GOOS)" != windows ] || programs=./cmd/dsvctl
 # A release has no symbols and no paths, even if the caller's own flags keep them.
 ldflags=-s
-# In a linked work tree or a submodule, .git is a file, and the go command does not find the commit.
-if [ -f .git ] && commit=$(git rev-parse HEAD 2>/dev/null); then
+# The go command's own stamp depends on tags, untracked files and the kind of checkout, so only the commit goes in.
+if [ -e .git ] && commit=$(git rev-parse HEAD 2>/dev/null); then
 	ldflags="$ldflags -X github.com/dsvault/dsv/internal/base/version.stamp=$commit"
 fi
-go build -trimpath -buildvcs=auto -ldflags "$ldflags" -o "$out/" "$programs"
+go build -trimpath -buildvcs=false -ldflags "$ldflags" -o "$out/" "$programs"
 
 # Even a stripped program has the names of its functions, and only the patch adds the method BadBlocks.
 badger=github.com/dgraph-io/badger/v4

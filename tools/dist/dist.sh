@@ -5,6 +5,9 @@
 # a Debian package with the same, and SHA256SUMS. They go into FOLDER, or replace dist/ once all are built.
 # Windows gets dsvctl alone. PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb, GNU tar and zip.
 # It builds with the Go that tools/toolchain.sh chooses. KAFKA=1 adds the package dsv-kafka, which needs Maven and unzip.
+#
+# One commit and one release of Go always give the same programs. With the same versions of the packing tools, they
+# also give the same archives and packages.
 set -eu
 umask 022
 out=
@@ -28,6 +31,9 @@ case $platforms in
 	;;
 esac
 version=$(tools/dist/version.sh)
+# dpkg-deb and the man pages take their dates from this variable.
+SOURCE_DATE_EPOCH=$(git log -1 --no-show-signature --format=%ct)
+export SOURCE_DATE_EPOCH LC_ALL=C TZ=UTC
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/dist" "$work/man"
@@ -41,6 +47,18 @@ package() {
 	install -D -m 0644 -t "$root/usr/share/man/man1" "$work"/man/*
 	tools/dist/deb.sh "$root" "$2" "$1" "$work/dist/dsv_${version}_$1.deb"
 }
+
+# archive NAME SUFFIX packs the folder NAME as zip or tar.gz, with fixed dates, owners and order.
+archive() (
+	cd "$work"
+	find "$1" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+	find "$1" | sort >members
+	if [ "$2" = zip ]; then
+		zip -qX -@ "dist/$1.zip" <members
+	else
+		tar --format=gnu --owner=0 --group=0 --numeric-owner --no-recursion -czf "dist/$1.tar.gz" -T members
+	fi
+)
 
 if [ "${KAFKA:-0}" != 0 ]; then
 	tools/dist/kafka/jars.sh "$work/jars"
@@ -61,11 +79,11 @@ for platform in $platforms; do
 	GOOS=$os GOARCH=$arch tools/dist/build.sh "$work/$name"
 	if [ "$os" = windows ]; then
 		cp -R "$docs/." "$work/$name/"
-		(cd "$work" && zip -qrX "dist/$name.zip" "$name")
+		archive "$name" zip
 		continue
 	fi
 	cp -R "$docs/." "$work/man" "$work/$name/"
-	tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "$work/dist/$name.tar.gz" "$name"
+	archive "$name" tar.gz
 	if [ "$os" = linux ]; then
 		package "$arch" "$work/$name" "$docs"
 	fi

@@ -12,7 +12,8 @@ case ${1-} in
 debian)
 	# The epoch must stay: packages up to 0.3 had versions such as 0.20270101.075323, which sort after every 0.x.
 	# A tilde puts a pre-release before its release, and the commit's time orders the builds of one number.
-	build=$(TZ=UTC git log -1 --no-show-signature --date=format-local:%Y%m%d.%H%M%S --format=%cd.%h)
+	# Without --abbrev, the length of the commit would depend on the size of the clone.
+	build=$(TZ=UTC git log -1 --no-show-signature --abbrev=12 --date=format-local:%Y%m%d.%H%M%S --format=%cd.%h)
 	echo "1:$release+$build" | tr - '~'
 	;;
 *)
