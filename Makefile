@@ -257,7 +257,7 @@ image: ## the container image, as dsv:local and under the number of the release 
 	docker build -t dsv:local -t dsv:$$(tools/dist/version.sh) .
 
 .PHONY: test-install
-test-install: ## go install, the archives and the Debian package, also over that of the release before (root on Debian, the git history)
+test-install: ## go install, the archives and the Debian package, also over that of the release before; arm64, and two builds compared (root on Debian, the git history, Maven, qemu-user)
 	go test -vet=off -count=1 -timeout 30m -v ./tests/deploy/install -install
 
 .PHONY: test-compose

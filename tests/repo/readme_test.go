@@ -3,6 +3,7 @@ package repo
 import (
 	"bufio"
 	"bytes"
+	"flag"
 	"net"
 	"os"
 	"os/exec"
@@ -21,10 +22,20 @@ import (
 
 var clientVariable = regexp.MustCompile(`^DSV_(ADDR|CA|CONTEXT|NAMESPACE|TOKEN|ADMIN_TOKEN|GATEWAY_TOKEN|FINGERPRINT|JWT)(_FILE|_PEM)?$`)
 
+var givenPrograms = flag.String("programs", "", "type the pages with dsvnode and dsvctl from this folder, and build none")
+
+// programsDir returns the folder with the programs that the pages are typed with.
+func programsDir() (string, error) {
+	if *givenPrograms != "" {
+		return *givenPrograms, nil
+	}
+	return programs.Dir()
+}
+
 // startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.
 func startDevCluster(t *testing.T, flags ...string) string {
 	t.Helper()
-	bin, err := programs.Dir()
+	bin, err := programsDir()
 	if err != nil {
 		t.Fatal(err)
 	}

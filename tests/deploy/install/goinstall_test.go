@@ -64,8 +64,7 @@ func TestGoInstall(t *testing.T) {
 
 	checkBadger(t, bin, "unpatched")
 	checkVersion(t, bin)
-	source := onlyFile(t, sh.run("go", "env", "GOMODCACHE"), module+"@*")
-	typeReadme(t, bin, filepath.Join(source, "README.md"))
+	typeReadme(t, bin)
 }
 
 const clientProgram = `package main

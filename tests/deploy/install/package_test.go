@@ -53,10 +53,17 @@ func TestRelease(t *testing.T) {
 	})
 	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, deb) })
 	t.Run("archive", func(t *testing.T) {
-		root := t.TempDir()
-		shell{t: t, dir: root}.run("tar", "--strip-components=1", "-xzf", onlyFile(t, dist, "dsv_"+version.Release+"_linux_*.tar.gz"))
+		root := unpack(t, onlyFile(t, dist, "dsv_"+version.Release+"_linux_*.tar.gz"))
 		checkUnpacked(t, root, root)
 	})
+}
+
+// unpack returns a new folder with the files of a release's archive.
+func unpack(t *testing.T, archive string) string {
+	t.Helper()
+	root := t.TempDir()
+	shell{t: t, dir: root}.run("tar", "--strip-components=1", "-xzf", archive)
+	return root
 }
 
 // checkUnpacked checks the programs in the folder bin, and the documents in the folder docs.
@@ -75,7 +82,7 @@ func checkUnpacked(t *testing.T, bin, docs string) {
 	checkManual(t, docs)
 	checkVersion(t, bin)
 	checkBadger(t, bin, "patched")
-	typeReadme(t, bin, filepath.Join(docs, "README.md"))
+	typeReadme(t, bin)
 }
 
 func onlyFile(t *testing.T, dir, pattern string) string {
