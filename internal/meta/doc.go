@@ -72,7 +72,8 @@
 //   - Level 7: attachments that only a purge ends, if_unchanged_since on every operation, no_destroy, the exposure
 //     of an imported version, Replaced.moved and the sync mark of a SET_LIMITS. For access: the check digits of
 //     accessors, and end-to-end issuers.
-//   - Level 8: one check for each transaction of a GROUP. Updates have a check from this level on.
+//   - Level 8: one check for each transaction of a GROUP, and the share set in a check. Updates have a check from this
+//     level on.
 //   - Level 8, for mounts: plain_values.
 //   - Level 8, for logins: the replica in a pass.
 //

@@ -80,6 +80,36 @@ func TestChecksInAGroup(t *testing.T) {
 	}
 }
 
+// Two transactions want to make version 1, and the later ones each build on one of them.
+func TestACheckOfTheShareSet(t *testing.T) {
+	w := newWorld(t)
+	putIf := func(w *world, version uint64, set []byte) *metapb.Commit {
+		return w.commitOf(w.begin([]*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) {
+			p.Checks = []*metapb.Check{{Key: "A", Version: version, ShareSet: set}}
+		}))
+	}
+	setOf := func(c *metapb.Commit) []byte { return dsv.ShareSet{Tx: DecodePrepare(c.Prepare).Tx}.Bytes() }
+	winner, loser := putIf(w, 0, nil), putIf(w, 0, nil)
+	record, _ := CommitRecord(w.signTogether(winner, loser, putIf(w, 1, setOf(loser)), putIf(w, 1, setOf(winner))))
+	got := lists.Map(w.do(record).Grouped, func(v CommitResult) dsv.Code { return v.Decided.Status.Code })
+	if want := []dsv.Code{"", dsv.CodeVersionMismatch, dsv.CodeVersionMismatch, ""}; !slices.Equal(got, want) {
+		t.Errorf("codes %q, want %q", got, want)
+	}
+
+	alone := func(w *world, version uint64, set []byte) Effects {
+		return w.do(&metapb.Record{Body: &metapb.Record_Commit{Commit: putIf(w, version, set)}})
+	}
+	for name, eff := range map[string]Effects{
+		"empty":           alone(w, 2, []byte{}),
+		"of no version":   alone(w, 0, setOf(winner)),
+		"below the level": alone(worldAt(t, ShareSetCheckLevel-1), 1, setOf(winner)),
+	} {
+		if eff.Void != VoidMalformed {
+			t.Errorf("%s: %+v", name, eff)
+		}
+	}
+}
+
 func TestGroupLendsNoSignatures(t *testing.T) {
 	w := newWorld(t)
 	record, _ := CommitRecord(w.commitsOf(w.op(put, "A"), w.op(put, "B")))

@@ -71,6 +71,8 @@ const (
 	// UpdateCheckLevel is the level from which an update has a check of the version that it was compared with. The log
 	// would accept that earlier, but not in a GROUP, and a gateway of release 0.5 takes its rejection for the outcome.
 	UpdateCheckLevel = 8
+	// ShareSetCheckLevel is the level from which a check may name the share set of its version.
+	ShareSetCheckLevel = 8
 	// PlainValuesLevel is the level from which a mount may have plain_values.
 	PlainValuesLevel = 8
 )

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"bytes"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -52,13 +54,27 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 		}
 	}
 	for i, key := range t.Checks {
-		s, err := m.loadOp(dsv.Path{NS: t.NS, Key: key}, &metapb.Op{IfVersion: &t.Msg.GetChecks()[i].Version})
-		if err != nil || !m.ifVersionHolds(s) {
+		if holds, err := m.checkHolds(dsv.Path{NS: t.NS, Key: key}, t.Msg.GetChecks()[i]); err != nil || !holds {
 			return nil, dsv.CodeVersionMismatch, 0, err
 		}
 	}
 	return states, "", 0, nil
 }
+
+// checkHolds reports whether the live version of a secret is the one that a check names.
+func (m *machine) checkHolds(path dsv.Path, c *metapb.Check) (bool, error) {
+	s, err := m.loadOp(path, &metapb.Op{IfVersion: &c.Version})
+	if err != nil || !m.ifVersionHolds(s) {
+		return false, err
+	}
+	if !namesShareSet(c) {
+		return true, nil
+	}
+	v, err := m.version(path, s.secret.row.GetLastVersion())
+	return err == nil && bytes.Equal(v.row.GetShareSet(), c.GetShareSet()), err
+}
+
+func namesShareSet(c *metapb.Check) bool { return c.ShareSet != nil }
 
 func (m *machine) loadOp(path dsv.Path, op *metapb.Op) (s *opState, err error) {
 	s = &opState{op: op, path: path}

@@ -74,6 +74,8 @@ func (p *Prepare) Void(c Config) string {
 		return VoidMalformed
 	case c.Level < ExposureLevel && p.NeedsExposureLevel(), c.Level < LimitsSyncLevel && p.NeedsLimitsSyncLevel():
 		return VoidMalformed
+	case c.Level < ShareSetCheckLevel && slices.ContainsFunc(p.Msg.GetChecks(), namesShareSet):
+		return VoidMalformed
 	case p.NeedsSyncLevel() && (c.Level < SyncLevel || len(p.Keys) > dsv.MaxSyncOps):
 		return VoidMalformed
 	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
@@ -160,7 +162,8 @@ func (p *Prepare) readKey(i int) (ok bool) {
 func (p *Prepare) readChecks() (void string) {
 	for _, c := range p.Msg.GetChecks() {
 		key, err := dsv.ParseKey(c.GetKey())
-		if err != nil {
+		badShareSet := namesShareSet(c) && (c.GetVersion() == 0 || len(c.GetShareSet()) != dsv.ShareSetSize)
+		if err != nil || badShareSet {
 			return VoidMalformed
 		}
 		p.Checks = append(p.Checks, key)

@@ -2,6 +2,7 @@ package request
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -147,6 +148,25 @@ func (u *Update) Plan(w Write, found Observation, level uint32) *Write {
 	return &w
 }
 
+// Link is a write in a chain: an update that has a check, and whose successor is compared with it in memory.
+type Link struct {
+	Tx      dsv.TxID
+	Version uint64 // the public number of the version that it makes if it commits
+}
+
+// MayChain reports whether w is an update that may be a Link. A condition of the caller would often fail, and take the
+// rest of the chain along.
+func (w *Write) MayChain() bool { return w.isUpdate() && !w.Ops[0].hasCondition() }
+
+// Follow is Plan for an update whose value differs from that of an undecided write. The check names that write, since
+// another could make a version of the same number.
+func (u *Update) Follow(w Write, before Link) *Write {
+	u.latest = math.MaxUint64 // It has observed no state, so its rejection disputes none.
+	set := dsv.ShareSet{Tx: before.Tx}
+	w.Checks = []*metapb.Check{{Key: w.Ops[0].Key.String(), Version: before.Version, ShareSet: set.Bytes()}}
+	return &w
+}
+
 func keep(op Op, same *Current) []Op {
 	return []Op{{
 		Kind:          metapb.OpKind_KEEP,
@@ -161,12 +181,15 @@ func keep(op Op, same *Current) []Op {
 // WasOvertaken reports whether a transaction was a round of w that the log has rejected for what Plan adds: the
 // check, or a KEEP whose version was purged meanwhile. Such a rejection is not the outcome of w.
 func (w *Write) WasOvertaken(st meta.TxStatus) bool {
-	isUpdate := len(w.Ops) == 1 && (w.Ops[0].Kind == metapb.OpKind_UPDATE || w.Ops[0].Kind == metapb.OpKind_PUT)
-	if !isUpdate || len(w.Checks) > 0 || st.State != meta.TxRejected || st.Code != dsv.CodeVersionMismatch {
+	if !w.isUpdate() || len(w.Checks) > 0 || st.State != meta.TxRejected || st.Code != dsv.CodeVersionMismatch {
 		return false
 	}
 	sameRequest := w.IdempotencyKey == "" || slices.EqualFunc(st.Shapes, w.Ops, sameShape)
 	return sameRequest && (st.FailedOp == 0 || !w.Ops[0].hasCondition())
+}
+
+func (w *Write) isUpdate() bool {
+	return len(w.Ops) == 1 && (w.Ops[0].Kind == metapb.OpKind_UPDATE || w.Ops[0].Kind == metapb.OpKind_PUT)
 }
 
 // hasCondition reports whether the caller has given the operation a condition that fails with a version mismatch.

@@ -1191,9 +1191,11 @@ func (x *Imported) GetExposure() Exposure {
 
 // A precondition on a secret that the transaction has read and does not change.
 type Check struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // must be the live one; 0 = none may be live
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Key     string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // must be the live one; 0 = none may be live
+	// From level 8 on: the live version must have this share set, and so come from the transaction that it names.
+	ShareSet      []byte `protobuf:"bytes,3,opt,name=share_set,json=shareSet,proto3,oneof" json:"share_set,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1240,6 +1242,13 @@ func (x *Check) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *Check) GetShareSet() []byte {
+	if x != nil {
+		return x.ShareSet
+	}
+	return nil
 }
 
 type Op struct {
@@ -4402,10 +4411,13 @@ const file_meta_proto_rawDesc = "" +
 	"\adeleted\x18\x06 \x01(\v2\x12.dsv.meta.v1.StampR\adeleted\x120\n" +
 	"\tdestroyed\x18\a \x01(\v2\x12.dsv.meta.v1.StampR\tdestroyed\x126\n" +
 	"\bexposure\x18\b \x01(\x0e2\x15.dsv.meta.v1.ExposureH\x00R\bexposure\x88\x01\x01B\v\n" +
-	"\t_exposure\"3\n" +
+	"\t_exposure\"c\n" +
 	"\x05Check\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xa8\x03\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12 \n" +
+	"\tshare_set\x18\x03 \x01(\fH\x00R\bshareSet\x88\x01\x01B\f\n" +
+	"\n" +
+	"_share_set\"\xa8\x03\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -4886,6 +4898,7 @@ func file_meta_proto_init() {
 	file_meta_proto_msgTypes[6].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[10].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[11].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[16].OneofWrappers = []any{}

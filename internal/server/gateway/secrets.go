@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/repair"
@@ -41,8 +42,8 @@ type Secrets struct {
 	writeTransit limit.Queue // bytes in transit to each holder, by token
 	logLimiter   limit.LogLimiter
 
-	updateTurns limit.Queue // one overtaken update at a time, for each secret under max_versions
-	contended   contention
+	turns     turns
+	contended contention
 }
 
 func newSecrets(cfg Config, authn *Authenticator) *Secrets {
@@ -65,6 +66,8 @@ func newSecrets(cfg Config, authn *Authenticator) *Secrets {
 		repair:  cfg.Repair,
 		timeout: cfg.Timeout,
 		logger:  cfg.Logger,
+
+		turns: turns{runner: cfg.Runner, quorum: cfg.Member.Quorum, lines: map[dsv.Path]*line{}},
 	}
 }
 

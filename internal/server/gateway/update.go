@@ -24,7 +24,8 @@ type update struct {
 	req     *txn.Request
 	compare request.Comparison
 
-	endTurn func() // nil unless the update has its secret's turn
+	place     *place // nil unless the update is in the line of its secret
+	committed bool
 }
 
 var errNoTurn = &dsv.Error{
@@ -44,6 +45,10 @@ func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, e
 	if err := u.awaitTurn(ctx); err != nil {
 		return nil, request.Observation{}, err
 	}
+	if u.place != nil && u.place.follows != nil {
+		before := *u.place.follows
+		return u.linked(u.Follow(u.req.Write, before), before.Version), request.Observation{}, nil
+	}
 	if err := sec.runner.Admit(u.req); err != nil { // Refuse early: the read can take long.
 		return nil, request.Observation{}, err
 	}
@@ -62,9 +67,30 @@ func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, e
 	if write == nil {
 		return nil, found, nil
 	}
+	if u.place != nil && found.Undecided {
+		sec.turns.noteRival(u.place)
+	}
+	if u.place != nil && found.Live > 0 && len(write.Checks) > 0 && write.MayChain() {
+		sec.runner.Expect(u.req) // The group must wait for the whole chain.
+		return u.linked(write, found.Live), found, nil
+	}
+	return u.running(write), found, nil
+}
+
+// running returns the request with the transaction of one round.
+func (u *update) running(write *request.Write) *txn.Request {
 	toRun := *u.req
 	toRun.Write = *write
-	return &toRun, found, nil
+	return &toRun
+}
+
+// linked is running for a write that replaces the given version, and that the next update in line may follow.
+func (u *update) linked(write *request.Write, replaces uint64) *txn.Request {
+	toRun := u.running(write)
+	toRun.OnJoin = func(tx dsv.TxID) {
+		u.secrets.turns.extendChain(u.place, request.Link{Tx: tx, Version: replaces + 1})
+	}
+	return toRun
 }
 
 func (u *update) path() dsv.Path { return u.req.Path(0) }
@@ -79,11 +105,11 @@ func (u *update) needsNewest() bool { return u.level() < meta.UpdateCheckLevel &
 
 // close lets the writes go on that wait for this one.
 func (u *update) close() {
-	u.req.Withdraw()
-	if u.endTurn != nil {
-		u.endTurn()
-		u.endTurn = nil
+	if u.place != nil {
+		u.secrets.turns.leave(u.place, u.committed)
+		u.place = nil
 	}
+	u.req.Withdraw()
 }
 
 // trims reports whether a new version of the secret destroys an old one, or may do so.
@@ -94,21 +120,21 @@ func (u *update) trims() bool {
 	return trims || err != nil
 }
 
-// awaitTurn queues the updates of a contended secret under max_versions. They never give up comparing, and only one of
-// them can win a round, so the others would be staged for nothing. New updates queue too, or they would overtake the
-// one that has the turn.
-func (u *update) awaitTurn(ctx context.Context) (err error) {
-	contended := u.Repeats() || u.secrets.contended.has(u.path())
-	if !contended || u.endTurn != nil || !u.trims() {
-		return nil
+// awaitTurn lines up the updates of a contended secret under max_versions. They never give up comparing, so all but one
+// would be staged for nothing. New updates line up too, or they would overtake those that have the turn.
+func (u *update) awaitTurn(ctx context.Context) error {
+	turns := &u.secrets.turns
+	if u.place == nil {
+		if contended := u.Repeats() || turns.isContended(u.path()); !contended || !u.trims() {
+			return nil
+		}
+		u.place = newPlace(u.req)
 	}
-	if u.Repeats() { // Only a lost round counts, or a stream of updates that change nothing would queue for ever.
-		u.secrets.contended.add(u.path())
-	}
+	u.req.Withdraw()
 	deadline, _ := ctx.Deadline() // A round that begins at the last moment would end with an unknown outcome.
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(-u.secrets.timeout/4))
 	defer cancel()
-	if u.endTurn, err = u.secrets.updateTurns.Lock(ctx, u.path().String()); err != nil {
+	if !turns.await(ctx, u.place, u.Repeats()) {
 		return errNoTurn
 	}
 	return nil
@@ -182,8 +208,7 @@ func (u *update) isNewestInLog(ctx context.Context, v meta.Version) bool {
 // contendedFor is how long a gateway remembers that a secret is contended.
 const contendedFor = time.Second
 
-// contention has the secrets on which an update has just given up comparing, or has lost a round under
-// max_versions. The zero value is ready to use.
+// contention has the secrets on which an update has just given up comparing. The zero value is ready to use.
 type contention struct {
 	mu    sync.Mutex
 	since map[dsv.Path]time.Time

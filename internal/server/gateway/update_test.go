@@ -153,20 +153,71 @@ func TestUpdatesUnderMaxVersionsTakeTurnsAtOneGateway(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		limitVersions(c, 100)
 		const writers, updates = 6, 5
-		var wg sync.WaitGroup
-		for writer := range writers {
-			wg.Go(func() {
-				for i := range updates {
-					if _, err := c.Nodes[0].Put(path("K"), fmt.Sprint("value ", writer, i)); err != nil {
-						t.Error(err)
-					}
-				}
-			})
-		}
-		wg.Wait()
+		writeInLoops(t, writers, updates, func(int) *core.Node { return c.Nodes[0] })
 		// Only the writes that begin before the gateway knows of the contention may lose a round.
 		if lost := len(c.Commits(0)) - 1 - writers*updates; lost > 2*writers {
 			t.Errorf("%d updates lost %d rounds", writers*updates, lost)
+		}
+	})
+}
+
+// writeInLoops has each writer put values of its own at the node that is chosen for it, and returns how long that took.
+func writeInLoops(t *testing.T, writers, updates int, nodeOf func(writer int) *core.Node) time.Duration {
+	began := time.Now()
+	var wg sync.WaitGroup
+	for writer := range writers {
+		wg.Go(func() {
+			for i := range updates {
+				if _, err := nodeOf(writer).Put(path("K"), fmt.Sprint("value ", writer, " ", i)); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return time.Since(began)
+}
+
+// With these delays, the request would end long before each writer has had a round of its own. The last node is slower
+// than the others, so it wins only while they rest.
+func TestManyWritersUnderMaxVersionsAllSucceed(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "first")
+		limitVersions(c, 3)
+		for i, n := range c.Nodes {
+			for _, other := range c.Nodes[:i] {
+				c.Net.DelayBoth(n.Host, other.Host, time.Duration(10+10*(i/4))*time.Millisecond)
+			}
+		}
+		const writers, updates = 60, 3
+		t.Log(writeInLoops(t, writers, updates, func(writer int) *core.Node { return c.Nodes[writer%len(c.Nodes)] }))
+		if w := put(t, c.Nodes[0], "K", "last"); w.Version != writers*updates+2 {
+			t.Errorf("%d updates have led to version %d", writers*updates+2, w.Version)
+		}
+	})
+}
+
+// All gateways have the same few values in their chains, so a link often meets a version that has the number it expects
+// and its own value, but comes from another gateway.
+func TestChainsRepeatNoValue(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "first")
+		limitVersions(c, 100)
+		for round := range 6 {
+			var requests []request
+			for i := range 15 {
+				requests = append(requests, withKey(write("K", fmt.Sprint("value ", i%(2+round%2))), fmt.Sprint(round, "-", i)))
+			}
+			putAtOnce(t, c, requests)
+		}
+		var before dsv.Found
+		for version := range put(t, c.Nodes[0], "K", "last").Version {
+			f, err := get(c.Nodes[0], dsv.ReadOptions{Version: version + 1})
+			c.Must(err)
+			if f.Value.Equal(before.Value) {
+				t.Errorf("version %d repeats %q", f.Version, f.Value.Reveal())
+			}
+			before = f
 		}
 	})
 }

@@ -124,6 +124,7 @@ func (sec *Secrets) transact(
 		case err != nil:
 			return nil, dsv.Position{}, err
 		case res.Status.State == meta.TxCommitted:
+			u.committed = true
 			return sec.writeResults(req, res.Status, res.Tx, res.Position), res.Position, nil
 		case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
 			return nil, dsv.Position{}, request.ErrIdempotencyKeyReused

@@ -13,17 +13,32 @@ import (
 //
 // If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
-	holders, err := r.partitions.Holders(req.NS)
-	if err != nil { // Run reports it.
-		return
-	}
 	if req.NeedsLog() {
 		r.prober.probeEarly(r.partitions.PartitionOf(req.NS))
 	}
-	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.member.Quorum.K)
-	if q := r.queues.queueFor(holders, bytes); bytes <= maxLargeBytes && q.announce() {
+	if q := r.queueOf(req); q != nil && q.announce() {
 		req.withdraw = sync.OnceFunc(q.withdraw)
 	}
+}
+
+// Expect is Announce for a request that is about to be run without a read. The next group waits for it even if its
+// linger time is over.
+func (r *Runner) Expect(req *Request) {
+	req.Withdraw()
+	if q := r.queueOf(req); q != nil {
+		q.expect()
+		req.withdraw = sync.OnceFunc(q.withdraw)
+	}
+}
+
+// queueOf returns the queue that a request with one value will join, or nil if there is none.
+func (r *Runner) queueOf(req *Request) *queue {
+	holders, err := r.partitions.Holders(req.NS)
+	bytes := shard.EncodedSize(shard.PaddedSize(req.Ops[0].Value.Len()), r.member.Quorum.K)
+	if err != nil || bytes > maxLargeBytes { // Run reports the error.
+		return nil
+	}
+	return r.queues.queueFor(holders, bytes)
 }
 
 // Withdraw ends the effect of Announce, if there is one.
@@ -48,6 +63,16 @@ func (q *queue) announce() bool {
 		q.schedule()
 	}
 	return true
+}
+
+func (q *queue) expect() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.announced++
+	q.announcedUntil = time.Now().Add(maxLinger)
+	if q.next != nil {
+		q.schedule()
+	}
 }
 
 func (q *queue) withdraw() {

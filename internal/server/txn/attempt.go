@@ -93,6 +93,9 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 		q := a.r.queues.queueFor(a.holders, a.shardBytes())
 		defer q.leave(a)
 		g := q.join(a)
+		if a.req.OnJoin != nil {
+			a.req.OnJoin(a.txid)
+		}
 		a.req.Withdraw()
 		g.awaitRelease(ctx, a)
 		if a.step == stepNew && ctx.Err() != nil { // A staged write would force reads of its secrets to use the log until it expires.

@@ -15,6 +15,10 @@ type Request struct {
 	Proof    peer.Proof
 	InFlight *sync.WaitGroup // after Run, counts the PREPAREs that still take up room on connections
 
+	// OnJoin, if set, is called when an attempt has joined a group. Writes that join later come after it in the log,
+	// unless something fails. It must not block.
+	OnJoin func(dsv.TxID)
+
 	withdraw func() // nil unless a group waits for the request; see Runner.Announce
 }
 

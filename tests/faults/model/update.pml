@@ -1,5 +1,5 @@
 /* Updates of one secret overlap. Each compares its value with a version that may be stale, and the log checks that this
-   version is still live. README.md maps each step to the code.
+   version is still live. Or it follows an undecided write with another value. README.md maps each step to the code.
 
    A request may be sent twice under its idempotency key. Each copy may pause between any two steps. */
 #include "model.h"
@@ -9,6 +9,7 @@
 #define KeepUnchecked    2       /* nor that of a KEEP which the gateway could not confirm */
 #define DoubtDiffers     3       /* a read that fails counts as a different value */
 #define OwnNextKey       4       /* after a rejection, each copy goes on under a key of its own */
+#define FollowsNumber    5       /* a write that follows another checks only the number of its version */
 
 /* The size of the search. */
 #ifndef REQUESTS
@@ -28,13 +29,20 @@ byte value[REQUESTS + 1];        /* of each version; the first is 0 */
 typedef Keys { byte at[2 * REQUESTS + 1] }
 Keys outcome[REQUESTS];          /* under the key of a request, and under those derived from it */
 bool effect[REQUESTS];
+byte writer;                     /* the copy that has made the live version, counted from 1 */
+byte makes[COPIES];              /* the version that the undecided write of a copy would make, or 0 */
 
 #define request (_pid % REQUESTS)
 #define wanted  (1 + request % 2)
 #define stored  outcome[request].at[key]
+#define holds   (seen == version && (!follows || follows == writer || bug(FollowsNumber)))
+
+#define follow(other) d_step { !planned && makes[other] && 1 + other % REQUESTS % 2 != wanted -> \
+       planned = 1; follows = other + 1; seen = makes[other]; makes[_pid] = seen + 1; \
+       printf("copy %d follows copy %d\n", _pid, other) }
 
 active [COPIES] proctype Copy() {
-  byte key, seen;
+  byte key, seen, follows;       /* follows is a copy, counted from 1 */
   bool planned, keeps;
 
 end: do
@@ -42,8 +50,9 @@ end: do
   :: !planned && stored == ANSWERED -> break
   :: d_step { !planned && seen < version -> seen++; printf("the gateway of copy %d applies version %d\n", _pid, seen) }
   :: d_step { !planned ->        /* its gateway may not have applied the outcome of the key yet */
-       planned = 1; keeps = (value[seen] == wanted);
+       planned = 1; keeps = (value[seen] == wanted); makes[_pid] = (keeps -> 0 : seen + 1);
        printf("copy %d compares with version %d; the same: %d\n", _pid, seen, keeps) }
+  :: follow(0) :: follow(1) :: follow(2) :: follow(3)
   :: d_step { !planned && bug(DoubtDiffers) -> planned = 1; keeps = 0; printf("copy %d cannot read\n", _pid) }
   :: d_step { planned ->
        printf("the log gets a COMMIT of copy %d\n", _pid);
@@ -51,16 +60,17 @@ end: do
        :: stored != NONE && !(bug(OwnNextKey) && key > 0) -> witness(key > 0 && stored == ANSWERED)
        :: else ->
           if
-          :: seen == version || bug(WriteUnchecked) && !keeps || bug(KeepUnchecked) && keeps ->
+          :: holds || bug(WriteUnchecked) && !keeps || bug(KeepUnchecked) && keeps ->
              assert(!effect[request]);                             /* a request takes effect once */
              assert(keeps == (value[version] == wanted)); /* it makes a version exactly if its value is new */
              witness(keeps && key > 0);
              witness(!keeps && key > 0);
-             if :: !keeps -> version++; value[version] = wanted :: else fi;
+             witness(follows > 0);
+             if :: !keeps -> version++; value[version] = wanted; writer = _pid + 1 :: else fi;
              effect[request] = 1; stored = ANSWERED
           :: else -> stored = OVERTAKEN; printf("it is overtaken\n")
           fi
        fi;
-       planned = 0; keeps = 0; seen = version }
+       planned = 0; keeps = 0; follows = 0; makes[_pid] = 0; seen = version }
   od
 }

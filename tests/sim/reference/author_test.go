@@ -141,7 +141,12 @@ func (a *author) prepare() *metapb.Prepare {
 	}
 	for a.odds(8) {
 		key := pick(a, keys...)
-		p.Checks = append(p.Checks, &metapb.Check{Key: key, Version: a.m.secret(p.Namespace, key).live() + pick[uint64](a, 0, 0, 1)})
+		s := a.m.secret(p.Namespace, key)
+		check := &metapb.Check{Key: key, Version: s.live() + pick[uint64](a, 0, 0, 1)}
+		if s.last() > 0 && a.odds(2) {
+			check.ShareSet = pick(a, s.newest().ShareSet, s.newest().ShareSet, s.versions[0].ShareSet, []byte{})
+		}
+		p.Checks = append(p.Checks, check)
 	}
 	if a.options {
 		a.addOptions(p)

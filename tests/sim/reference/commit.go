@@ -73,7 +73,8 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 		}
 	}
 	for _, check := range p.Checks {
-		if m.secret(p.Namespace, check.Key).current(m.head.TUs) != check.Version {
+		s := m.secret(p.Namespace, check.Key)
+		if s.current(m.head.TUs) != check.Version || check.ShareSet != nil && !bytes.Equal(s.newest().ShareSet, check.ShareSet) {
 			o.Code = string(dsv.CodeVersionMismatch)
 			return o
 		}
@@ -128,6 +129,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	}
 	for _, check := range p.Checks {
 		ok = ok && isKey(check.Key)
+		ok = ok && (check.ShareSet == nil || m.config.Level >= 8 && check.Version > 0 && len(check.ShareSet) == 28)
 	}
 	ok = ok && flagged*int(m.config.N) <= 16000
 	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, ofLevel6))
