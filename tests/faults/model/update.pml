@@ -29,30 +29,31 @@ byte value[REQUESTS + 1];        /* of each version; the first is 0 */
 typedef Keys { byte at[2 * REQUESTS + 1] }
 Keys outcome[REQUESTS];          /* under the key of a request, and under those derived from it */
 bool effect[REQUESTS];
-byte writer;                     /* the copy that has made the live version, counted from 1 */
-byte makes[COPIES];              /* the version that the undecided write of a copy would make, or 0 */
+
+/* To keep the search small, only copy 0 follows another, namely copy 1, and only under its first key. */
+byte announced;                  /* the version that the undecided write of copy 1 would make, or 0 */
+bool fromLeader;                 /* copy 1 has made the live version */
 
 #define request (_pid % REQUESTS)
 #define wanted  (1 + request % 2)
 #define stored  outcome[request].at[key]
-#define holds   (seen == version && (!follows || follows == writer || bug(FollowsNumber)))
-
-#define follow(other) d_step { !planned && makes[other] && 1 + other % REQUESTS % 2 != wanted -> \
-       planned = 1; follows = other + 1; seen = makes[other]; makes[_pid] = seen + 1; \
-       printf("copy %d follows copy %d\n", _pid, other) }
+#define holds   (seen == version && (!follows || fromLeader || bug(FollowsNumber)))
 
 active [COPIES] proctype Copy() {
-  byte key, seen, follows;       /* follows is a copy, counted from 1 */
-  bool planned, keeps;
+  byte key, seen;
+  bool planned, keeps, follows;
 
 end: do
   :: d_step { !planned && stored == OVERTAKEN -> key++; printf("copy %d goes on under key %d\n", _pid, key) }
   :: !planned && stored == ANSWERED -> break
   :: d_step { !planned && seen < version -> seen++; printf("the gateway of copy %d applies version %d\n", _pid, seen) }
   :: d_step { !planned ->        /* its gateway may not have applied the outcome of the key yet */
-       planned = 1; keeps = (value[seen] == wanted); makes[_pid] = (keeps -> 0 : seen + 1);
+       planned = 1; keeps = (value[seen] == wanted);
+       announced = (_pid == 1 && !keeps -> seen + 1 : announced);
        printf("copy %d compares with version %d; the same: %d\n", _pid, seen, keeps) }
-  :: follow(0) :: follow(1) :: follow(2) :: follow(3)
+  :: d_step { !planned && _pid == 0 && key == 0 && announced ->
+       planned = 1; follows = 1; seen = announced;
+       printf("copy 0 follows copy 1\n") }
   :: d_step { !planned && bug(DoubtDiffers) -> planned = 1; keeps = 0; printf("copy %d cannot read\n", _pid) }
   :: d_step { planned ->
        printf("the log gets a COMMIT of copy %d\n", _pid);
@@ -65,12 +66,12 @@ end: do
              assert(keeps == (value[version] == wanted)); /* it makes a version exactly if its value is new */
              witness(keeps && key > 0);
              witness(!keeps && key > 0);
-             witness(follows > 0);
-             if :: !keeps -> version++; value[version] = wanted; writer = _pid + 1 :: else fi;
+             witness(follows);
+             if :: !keeps -> version++; value[version] = wanted; fromLeader = (_pid == 1) :: else fi;
              effect[request] = 1; stored = ANSWERED
           :: else -> stored = OVERTAKEN; printf("it is overtaken\n")
           fi
        fi;
-       planned = 0; keeps = 0; follows = 0; makes[_pid] = 0; seen = version }
+       planned = 0; keeps = 0; follows = 0; announced = (_pid == 1 -> 0 : announced); seen = version }
   od
 }
