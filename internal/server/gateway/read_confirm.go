@@ -132,8 +132,8 @@ func (r *quorumRead) endsAtPending() bool {
 	if r.q.purpose != dsv.AuditCompare || r.confirmed || len(r.staged) == 0 {
 		return false
 	}
-	mayBeOutdated := r.applied < r.decidedOffset
-	return !mayBeOutdated || r.q.needsNewest == nil || !r.q.needsNewest()
+	// A write that holders report as staged may be acknowledged already, since they can lag too.
+	return r.q.needsNewest == nil || !r.q.needsNewest()
 }
 
 // barrier appends a BARRIER to the log and waits until it is applied here. Staged transactions no longer matter then:

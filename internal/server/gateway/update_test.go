@@ -108,6 +108,23 @@ func TestAnUpdateWithoutACheckDestroysNoVersionNeedlessly(t *testing.T) {
 	})
 }
 
+// All holders that answer lag, so they report the acknowledged put as staged.
+func TestAnUpdateWithoutACheckAmongLaggingHolders(t *testing.T) {
+	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "old")
+		limitVersions(c, 2)
+		c.NoPulls.Store(true)
+		for i := 1; i < len(c.Nodes); i++ {
+			c.DelayLog(i, 100*time.Millisecond)
+		}
+		put(t, c.Nodes[0], "K", "A")
+		c.Net.DelayBoth(c.Nodes[0].Host, c.Nodes[1].Host, 100*time.Millisecond)
+		if w := put(t, c.Nodes[1], "K", "A"); !w.Unchanged || w.Version != 2 {
+			t.Errorf("%+v", w)
+		}
+	})
+}
+
 // Each request is sent twice at once, and once more after all have ended. Most are overtaken first.
 func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
