@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // retryInterval is the longest wait between two rounds of Obtain.
@@ -196,15 +196,16 @@ func (o *obtainer) report(replies []reply, have, need int) string {
 // describeShortfall says what is missing for a root key, and what to do about it.
 func (o *obtainer) describeShortfall(replies []reply, have, need int) string {
 	text := fmt.Sprintf("%d of %d shares of the root key were found", have, need)
+	silent := lists.Count(replies, func(r reply) bool { return r.err != nil })
 	switch {
 	case o.candidate != nil:
 		return "a new root key waits until every keeper has confirmed its share"
 	case o.bootstrapping:
 		return text + "; a new one is made only when every keeper answers and holds nothing unsound"
-	case slices.ContainsFunc(replies, func(r reply) bool { return r.err != nil }):
+	case silent > 0 && have+silent >= need:
 		return text + ": start the keepers that do not answer, and restart none that runs; or let the key custodians run `dsvctl unseal`"
 	}
-	return text + ", and every keeper answers: only a keeper that never restarted has a share. Let the key custodians run `dsvctl unseal`"
+	return text + ", and too few keepers still have one, as after a power cut. Let the key custodians run `dsvctl unseal`"
 }
 
 func wipeReplies(replies []reply) {

@@ -126,6 +126,27 @@ func TestReasonTellsTheThresholdOfTheKey(t *testing.T) {
 	})
 }
 
+func TestReasonAsksForSilentKeepersOnlyIfTheyCouldHelp(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		s := newSplit("c1", "n1", 1, 2)
+		defer s.wipe()
+		w.k[0].stop()
+		reason := func() string {
+			c := w.client("n1")
+			w.sealed(c, w.old(s.rootCheck()), time.Minute)
+			return c.Reason()
+		}
+		if got := reason(); strings.Contains(got, "start the keepers") || !strings.Contains(got, "dsvctl unseal") {
+			t.Errorf("both other keepers are empty: %s", got)
+		}
+		w.k[1].plant(t, "n1", 1, shareOf(s, 1))
+		if got := reason(); !strings.Contains(got, "start the keepers") {
+			t.Errorf("one share is missing: %s", got)
+		}
+	})
+}
+
 func TestSealedNodeUnsealsWhenKeepersReturn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)

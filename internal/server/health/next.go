@@ -22,7 +22,7 @@ func init() {
 	setNextStep("Wait: the node continues by itself.", Starting, Unconfigured, NoTokens, CatchingUp, NotJoined, TokensUnread)
 	setNextStep("Run dsvctl status against another node, and fix its first finding. If the cluster has never run, run dsvctl init.",
 		StartStalled)
-	setNextStep("Start the keepers that are down. If all run and the node stays sealed, ask the key custodians to run dsvctl unseal.",
+	setNextStep("Start the keepers that are down. If you cannot, or the node stays sealed, ask the key custodians to run dsvctl unseal.",
 		RootKeyMissing)
 	setNextStep("Copy nodes/ID/member.key from the cluster directory to the node, and restart it.", MemberKeyMismatch)
 	setNextStep("Check whether the data disk is mounted before you change anything. If the disk is new, start and unseal the other nodes.", EmptyDisk)
