@@ -122,6 +122,15 @@ func scriptAsSSH(t *testing.T, script string) SSH {
 	return SSH("sh " + path)
 }
 
+func TestAMachineWithoutDSVIsSentToThePackage(t *testing.T) {
+	for _, script := range []string{"echo 'sh: exec: dsvctl: not found' >&2; exit 127", "echo 'sudo: dsvctl: command not found' >&2; exit 1"} {
+		_, err := scriptAsSSH(t, script).Dsvctl(t.Context(), "m1", nil, "install", "-")
+		if err == nil || !strings.Contains(err.Error(), "--package") {
+			t.Errorf("%s: %v", script, err)
+		}
+	}
+}
+
 func TestSendBackupNamesTheSideThatFailed(t *testing.T) {
 	endless := func(w io.Writer) error {
 		for {

@@ -93,7 +93,7 @@ func (s SSH) stream(ctx context.Context, host string, send func(io.Writer) error
 		return stdout, fmt.Errorf("it has not finished: %w", ctx.Err())
 	case code == exitOfSSH:
 		return stdout, fmt.Errorf("%s (SSH must log in without a prompt; --ssh sets its options)", said)
-	case code == exitNoProgram:
+	case code == exitNoProgram, strings.HasSuffix(said, ": command not found"): // For a missing program, sudo exits with 1.
 		return stdout, fmt.Errorf("%s (the machine needs DSV, which dsvctl install --package gives it, and sudo unless you log in as root)", said)
 	case said != "":
 		return stdout, errors.New(said)

@@ -81,6 +81,7 @@ func (p *planner) planCreation() {
 // planInService first brings up what is down or new, since that takes nothing from the cluster. It then restarts one
 // process at a time: the nodes, the keepers, and the brokers.
 func (p *planner) planInService() {
+	p.warnOfLeftOutBrokers()
 	p.planDownProcesses()
 	p.planNewProcesses()
 	p.renews = p.renewsCertificates()
@@ -115,6 +116,18 @@ func (p *planner) planDownProcesses() {
 		p.restarted[pr] = true
 		text := fmt.Sprintf("%s: restart %s, which is down (%s)", pr.on.host, pr.Who(), strings.Join(pr.reasons, ", "))
 		p.addLocked(text, func(ctx context.Context) error { return p.Machines.Restart(ctx, pr.on.host, pr.Role) })
+	}
+}
+
+// warnOfLeftOutBrokers names the new machines whose brokers get no package. Once the rest is installed, they would look complete.
+func (p *planner) warnOfLeftOutBrokers() {
+	for _, t := range p.targets {
+		isNew := t.lacks(deb.DSV) != nil && t.state.Packages[deb.DSV] == ""
+		inTopology := slices.ContainsFunc(p.Brokers, func(b Broker) bool { return b.Host == t.host })
+		if isNew && inTopology && !t.hasBroker {
+			p.Printf("WARNING: this does not install the Kafka broker of %s. If the machine was replaced, "+
+				"add dsv-kafka.deb and --format-broker: see docs/operate/brokers.md#replace-a-machine", t.host)
+		}
 	}
 }
 

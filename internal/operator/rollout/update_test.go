@@ -143,6 +143,22 @@ func TestUpdateRefusesBeforeAnyChange(t *testing.T) {
 	}
 }
 
+func TestAReplacedMachineIsNotLeftWithoutItsBrokerInSilence(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		for _, host := range []string{"m2", "m4"} {
+			clear(f.hosts[host].packages)
+			clear(f.hosts[host].processes)
+		}
+		u := f.update("1")
+		u.Packages = u.Packages[:1]
+		u.DryRun = true
+		f.expect(u, "")
+		if strings.Count(f.said, "WARNING") != 1 || !strings.Contains(f.said, "does not install the Kafka broker of m2") {
+			t.Error(f.said)
+		}
+	})
+}
+
 func TestANodeThatMustRunIsNotRestarted(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
 		f.mustRun = []string{"it could not start again"}
