@@ -126,8 +126,10 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		d.Printf("%s takes over %d of %d partitions from %s", learner, learners[learner], next.Partitions, ch.Old)
 	}
 	if len(learners) > 0 {
-		d.Printf("margin now %d, and %d until the new nodes have all their shards. The margin is how many nodes may fail; below 0, "+
-			"too few nodes are known to have all their shards", marginNow, marginMeanwhile)
+		d.Printf("margin now %d, and %d during the change: that many more nodes can fail before a secret becomes unreadable", marginNow, marginMeanwhile)
+		if min(marginNow, marginMeanwhile) < 0 {
+			d.Printf("a margin below 0 means that too few nodes are known to have all their shards")
+		}
 	}
 	if ch.Old == "" && ch.New.ID != "" {
 		d.Printf("%s will serve requests, and hold no shards until another member is removed", ch.New.ID)
@@ -152,7 +154,7 @@ func Apply(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, ch C
 		}
 	}
 	if ch.Dry {
-		d.Printf("nothing was changed: %d members would take over shards", len(learners))
+		d.Printf("This was a dry run, and nothing was changed.")
 		return addToTopology(d, ch.New)
 	}
 	if err := addMember(d, &next, ch.New); err != nil {

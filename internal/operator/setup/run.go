@@ -71,9 +71,11 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	d.printOperatorKeys()
 	err = d.PrintCustodians()
 	if err == nil && o.Offline && !Exists(d.Layout().Token()) { // with a token, the log was made before
-		d.Printf("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
 		if o.Bundles && d.Topology.bundlesBrokers() {
-			d.Printf("dsvctl install --dir %s --package dsv.deb dsv-kafka.deb does all that.", ShellWord(d.Dir))
+			d.Printf("\nNext, set up Kafka and start the cluster: dsvctl install --dir %s --package dsv.deb dsv-kafka.deb", ShellWord(d.Dir))
+			d.Printf("If you start the brokers in another way, then run init again without --offline, before any node starts.")
+		} else {
+			d.Printf("\nKafka has no topics yet. Once the brokers run, and before any node starts, run init again without --offline.")
 		}
 	}
 	return err

@@ -44,7 +44,8 @@ func (r *report) addBackups(answers map[dsv.NodeID]*wire.Info) {
 
 // Problem returns what is wrong with the newest set of backups, or nil. It does not report that there never was a set.
 func (b Backups) Problem() *health.Finding {
-	const runJobs = "The backup jobs from dsvctl install fix this within minutes. If you have jobs of your own, run them all now, at the same time."
+	const runJobs = "The backup jobs from dsvctl install fix this within minutes, unless dsvctl doctor --dir DIR finds that one fails. " +
+		"If you have jobs of your own, run them all now, at the same time."
 	known := !b.Restorable.IsZero()
 	since := b.Restorable.UTC().Format(time.RFC3339)
 	switch {

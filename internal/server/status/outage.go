@@ -23,7 +23,7 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.BrokerUnresponsive: {"Kafka does not answer at ",
 		"Check that the broker and its machine run, and the network to it."},
 	commitlog.BrokerRefuses: {"Kafka refuses connections at ",
-		"Start the broker. If it runs, open its port in the firewall."},
+		"Start the brokers that are down. If they run, open their port in the firewall."},
 	commitlog.BrokerUnresolved: {"the host name does not resolve in ",
 		"Add the broker's host to DNS."},
 	commitlog.BrokerTLS: {"the TLS handshake with Kafka fails at ",

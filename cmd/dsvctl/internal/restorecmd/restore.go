@@ -103,7 +103,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 	case !o.install:
 		return nil
 	case len(o.how.Keep) == 0 && !o.question.IsDue():
-		return cmdutil.Usage("--keep-token is missing, and every old token that it does not name is revoked for good. " +
+		return cmdutil.Usage("--keep-token is missing, which a script must give. Every old token that it does not name is revoked for good. " +
 			"Give the ids to keep, the word none, or the word list to see them once the nodes are unsealed")
 	}
 	if _, err := deb.ReadAll(o.packageFiles); err != nil {
