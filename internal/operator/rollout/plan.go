@@ -126,7 +126,7 @@ func (p *planner) warnOfLeftOutBrokers() {
 		inTopology := slices.ContainsFunc(p.Brokers, func(b Broker) bool { return b.Host == t.host })
 		if isNew && inTopology && !t.hasBroker {
 			p.Printf("WARNING: this does not install the Kafka broker of %s. If the machine was replaced, "+
-				"add dsv-kafka.deb and --format-broker: see docs/operate/brokers.md#replace-a-machine", t.host)
+				"add dsv-kafka.deb and --format-broker: see docs/runbooks/node-down.md#the-machine-is-lost-for-good", t.host)
 		}
 	}
 }

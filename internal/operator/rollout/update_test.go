@@ -145,11 +145,13 @@ func TestUpdateRefusesBeforeAnyChange(t *testing.T) {
 
 func TestAReplacedMachineIsNotLeftWithoutItsBrokerInSilence(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
+		views := f.askNodes(t.Context())
 		for _, host := range []string{"m2", "m4"} {
 			clear(f.hosts[host].packages)
 			clear(f.hosts[host].processes)
 		}
 		u := f.update("1")
+		u.AskNodes = func(context.Context) Views { return views }
 		u.Packages = u.Packages[:1]
 		u.DryRun = true
 		f.expect(u, "")
