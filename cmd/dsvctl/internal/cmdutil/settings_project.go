@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/project"
 )
 
@@ -112,4 +113,16 @@ func (p *projectSettings) PersonalFile() (string, error) {
 		return "", err
 	}
 	return filepath.Rel(p.workDir, path)
+}
+
+// CheckNotPersonal refuses to store the values of a personal file, since the project's namespaces are shared.
+func (p *projectSettings) CheckNotPersonal(name string) error {
+	isNamed := func(personal string) bool {
+		return outfile.Same(name, filepath.Join(filepath.Dir(p.Project.Path), personal))
+	}
+	if !slices.ContainsFunc(p.Project.PersonalFiles(), isNamed) {
+		return nil
+	}
+	return Usage(name + " is your personal file, and everybody in the project would get a value that is stored from it. " +
+		"Write plain values into the file, or store one in a namespace of your own with dsvctl secret put NS:KEY, and write secret(NS:KEY)")
 }

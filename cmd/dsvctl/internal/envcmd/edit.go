@@ -105,6 +105,9 @@ func (o *editOptions) open(ctx context.Context, a *cmdutil.App, c *client.Client
 		o.Fallbacks = nil
 		arg = ""
 	}
+	if err := a.Settings.CheckNotPersonal(arg); err != nil {
+		return nil, err
+	}
 	e, err := o.RunFile(ctx, a, c, arg)
 	if err == nil && len(e.Parsed.References()) == 0 { // Nobody should type values in vain.
 		err = cmp.Or(a.Settings.CheckTemplate(arg), a.Settings.CheckNamespace(a.Settings.Namespace))

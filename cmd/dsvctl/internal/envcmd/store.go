@@ -1,6 +1,7 @@
 package envcmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -73,7 +74,7 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 	if len(plan.Stores) == 0 {
 		return nil
 	}
-	if err := a.Settings.CheckTemplate(s.template.Out); err != nil {
+	if err := cmp.Or(a.Settings.CheckTemplate(s.template.Out), a.Settings.CheckNotPersonal(e.Name)); err != nil {
 		return err
 	}
 	a.AnnounceChange(e.NS.String())

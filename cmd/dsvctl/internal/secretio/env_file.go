@@ -1,6 +1,7 @@
 package secretio
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -41,7 +42,10 @@ func (o *EnvOptions) ReadOverlay(ctx context.Context, a *cmdutil.App, name strin
 	if err != nil {
 		return nil, err
 	}
-	return e, e.CheckStored()
+	if !e.Stores() {
+		return e, nil
+	}
+	return e, cmp.Or(a.Settings.CheckNotPersonal(name), e.CheckStored())
 }
 
 // ReadEnvToStore is ReadEnv for a command that stores the file's plain values.
