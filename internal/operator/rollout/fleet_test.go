@@ -53,6 +53,7 @@ type fleetHost struct {
 	packages  map[string]string
 	uploads   map[string]string
 	processes map[bundle.Role]*fleetProcess
+	backupJob string
 }
 
 type fleetProcess struct {
@@ -172,6 +173,7 @@ func (f *fleet) Survey(_ context.Context, host string) (machine.State, error) {
 	defer f.mu.Unlock()
 	now := time.Now()
 	state := machine.State{Asked: now, Clock: now, Answered: now, Architecture: "amd64", Packages: maps.Clone(f.hosts[host].packages)}
+	state.BackupJob = f.hosts[host].backupJob
 	state.Processes = map[bundle.Role]*machine.Process{bundle.Node: {}, bundle.Keeper: {}, bundle.Broker: {}}
 	for role, p := range f.hosts[host].processes {
 		told := &machine.Process{Activity: "active", Enabled: true, Invocation: fmt.Sprint(p.runs), Changed: p.changed}

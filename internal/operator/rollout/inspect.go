@@ -107,8 +107,7 @@ func (u *Update) surveyHosts(ctx context.Context) ([]*target, error) {
 	var targets []*target
 	var faults []string
 	for i, t := range all {
-		inTopology := slices.ContainsFunc(u.Brokers, func(b Broker) bool { return b.Host == t.host })
-		t.hasBroker = inTopology && (givesKafka || t.state.Packages[deb.Kafka] != "")
+		t.hasBroker = u.namesBrokerOn(t.host) && (givesKafka || t.state.Packages[deb.Kafka] != "")
 		mayHaveBroker := t.hasBroker || anyHasKafka && errs[i] != nil
 		switch {
 		case !u.Hosts[i].RunsDSV && !mayHaveBroker:
@@ -128,6 +127,11 @@ func (u *Update) surveyHosts(ctx context.Context) ([]*target, error) {
 		return nil, refuse("%v", err)
 	}
 	return targets, nil
+}
+
+// namesBrokerOn reports whether the topology has a broker on a host.
+func (u *Update) namesBrokerOn(host string) bool {
+	return slices.ContainsFunc(u.Brokers, func(b Broker) bool { return b.Host == host })
 }
 
 func (u *Update) choosePackages(t *target) error {

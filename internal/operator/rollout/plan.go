@@ -42,6 +42,9 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	if slices.ContainsFunc(u.Packages, deb.Package.LacksBackupJob) && slices.ContainsFunc(targets, hasJob) {
 		u.Printf("WARNING: that package cannot run the installed backup jobs. Until the next upgrade, " +
 			"run jobs of your own: see docs/operate/backups.md#jobs-of-your-own")
+		for _, t := range targets {
+			t.job.Text = "" // The dsvctl of that package installs the files, and neither sets up nor removes a job.
+		}
 	}
 	p.addCheck("check the machines", p.checkMachines)
 	if u.Stage == setup.InService {
@@ -122,6 +125,12 @@ func (p *planner) planNewProcesses() {
 	targets := lists.FilterMap(p.targets, func(t *target) (*target, bool) {
 		return t, slices.ContainsFunc(t.processes, (*process).IsNew)
 	})
+	for _, t := range targets {
+		if p.namesBrokerOn(t.host) && !t.hasBroker {
+			p.Printf("WARNING: %s also has a broker, which this command does not set up. If you use the package %s, "+
+				"see docs/operate/brokers.md#replace-a-machine", t.host, deb.Kafka)
+		}
+	}
 	p.addPackagesAtOnce(targets)
 	p.addFilesAtOnce(targets)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/doctor"
+	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
 )
@@ -242,6 +243,42 @@ func TestBrokersOfARemovedCAAreRestartedAtOnce(t *testing.T) {
 		err := f.update("1").ReloadBrokers(t.Context(), hosts, func() error { return f.pushCertificates(t.Context(), hosts) })
 		if got := f.restarts(); err != nil || strings.Count(got, "broker") != 3 {
 			t.Errorf("%v after the restarts %q", err, got)
+		}
+	})
+}
+
+func TestARollbackPromisesNoChangeOfTheBackupJob(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		f.hosts["m1"].backupJob = "installed"
+		for level, removes := range map[int]bool{7: false, 8: true} {
+			f.said = ""
+			u := f.update("2")
+			u.Packages[0].Level = level
+			u.Replace = []string{machine.ReplaceBackups}
+			u.DryRun = true
+			err := u.Run(t.Context())
+			if err != nil || strings.Contains(f.said, "remove the backup job") != removes || strings.Contains(f.said, "cannot run") == removes {
+				t.Errorf("a package of level %d: %v\n%s", level, err, f.said)
+			}
+		}
+	})
+}
+
+func TestANewMachineIsNotLeftWithoutItsBrokerInSilence(t *testing.T) {
+	withFleet(t, func(t *testing.T, f *fleet) {
+		for host, warns := range map[string]bool{"m2": true, "m4": false} {
+			f.said = ""
+			clear(f.hosts[host].packages)
+			clear(f.hosts[host].processes)
+			u := f.update("1")
+			u.Packages = u.Packages[:1]
+			u.Hosts = []Host{{Name: host, RunsDSV: true}}
+			u.AskNodes = func(context.Context) Views { return nil }
+			u.Partial = true
+			u.DryRun = true
+			if err := u.Run(t.Context()); err != nil || strings.Contains(f.said, host+" also has a broker") != warns {
+				t.Errorf("%s: %v\n%s", host, err, f.said)
+			}
 		}
 	})
 }
