@@ -42,6 +42,9 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	if slices.ContainsFunc(u.Packages, deb.Package.LacksBackupJob) && slices.ContainsFunc(targets, hasJob) {
 		u.Printf("WARNING: that package cannot run the installed backup jobs. Until the next upgrade, " +
 			"run jobs of your own: see docs/operate/backups.md#jobs-of-your-own")
+		for _, t := range targets {
+			t.job.Text = "" // The dsvctl of that package installs the files, and neither sets up nor removes a job.
+		}
 	}
 	p.addCheck("check the machines", p.checkMachines)
 	if u.Stage == setup.InService {
@@ -81,7 +84,6 @@ func (p *planner) planCreation() {
 // planInService first brings up what is down or new, since that takes nothing from the cluster. It then restarts one
 // process at a time: the nodes, the keepers, and the brokers.
 func (p *planner) planInService() {
-	p.warnOfLeftOutBrokers()
 	p.planDownProcesses()
 	p.planNewProcesses()
 	p.renews = p.renewsCertificates()
@@ -120,11 +122,9 @@ func (p *planner) planDownProcesses() {
 }
 
 // warnOfLeftOutBrokers names the new machines whose brokers get no package. Once the rest is installed, they would look complete.
-func (p *planner) warnOfLeftOutBrokers() {
-	for _, t := range p.targets {
-		isNew := t.lacks(deb.DSV) != nil && t.state.Packages[deb.DSV] == ""
-		inTopology := slices.ContainsFunc(p.Brokers, func(b Broker) bool { return b.Host == t.host })
-		if isNew && inTopology && !t.hasBroker {
+func (p *planner) warnOfLeftOutBrokers(newMachines []*target) {
+	for _, t := range newMachines {
+		if p.namesBrokerOn(t.host) && !t.hasBroker {
 			p.Printf("WARNING: this does not install the Kafka broker of %s. If the machine was replaced, "+
 				"add dsv-kafka.deb and --format-broker: see docs/runbooks/node-down.md#the-machine-is-lost-for-good", t.host)
 		}
@@ -135,6 +135,7 @@ func (p *planner) planNewProcesses() {
 	targets := lists.FilterMap(p.targets, func(t *target) (*target, bool) {
 		return t, slices.ContainsFunc(t.processes, (*process).IsNew)
 	})
+	p.warnOfLeftOutBrokers(targets)
 	p.addPackagesAtOnce(targets)
 	p.addFilesAtOnce(targets)
 }
