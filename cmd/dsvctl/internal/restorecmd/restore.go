@@ -9,11 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/installcmd"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
@@ -106,11 +108,23 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 		return cmdutil.Usage("--keep-token is missing, which a script must give. Every old token that it does not name is revoked for good. " +
 			"Give the ids to keep, the word none, or the word list to see them once the nodes are unsealed")
 	}
-	if _, err := deb.ReadAll(o.packageFiles); err != nil {
+	if err := o.checkPackages(); err != nil {
 		return err
 	}
 	key, err := clusterdir.OperatorKey(o.with)
 	clear(key)
+	return err
+}
+
+// checkPackages refuses the package of an earlier release, whose programs cannot take the steps of this restore.
+func (o *restoreOptions) checkPackages() error {
+	packages, err := deb.ReadAll(o.packageFiles)
+	for _, p := range packages {
+		if p.Name == deb.DSV && p.Level < meta.Level {
+			return dsv.Invalid("--package", p.Path+" is of an earlier release than this dsvctl: restore with the package of this release. "+
+				"The cluster keeps the format level of its backups, so you can roll back afterwards")
+		}
+	}
 	return err
 }
 
