@@ -272,7 +272,7 @@ func joinFaults(faults []dsv.Fault) error {
 		return dsv.Invalid(faults[0].Name, faults[0].Detail)
 	}
 	all := lists.Map(faults, func(f dsv.Fault) string { return f.Name + " " + f.Detail })
-	e := dsv.Invalid("client", "has several faults: "+strings.Join(all, "; "))
+	e := dsv.Invalid("client", "has several faults:\n  "+strings.Join(all, "\n  "))
 	e.Faults = faults
 	return e
 }

@@ -68,6 +68,9 @@ func (a *App) Report(ctx context.Context, err error) int {
 		}
 		a.Note("%s", strings.TrimSpace(f.Name+" "+f.Detail))
 	}
+	if len(e.Faults) > 0 { // Some errors repeat their faults in their text, below its first line.
+		e.Detail, _, _ = strings.Cut(e.Detail, ":\n")
+	}
 	a.Note("dsvctl: %v", e)
 	if h := a.Settings.hintOfLayers(e); h != "" {
 		a.Note("%s", h)

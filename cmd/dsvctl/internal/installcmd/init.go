@@ -6,11 +6,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/operator/backup"
@@ -66,7 +64,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "zone", "quorum", "brokers", "partitions", "broker-plaintext", "backups", "keep-backups"}, cmd.Flags().Changed))
 		if err == nil && f.dryRun {
-			return withoutFaultList(setup.Preview(f.Topology, a.Steps()))
+			return setup.Preview(f.Topology, a.Steps())
 		}
 		for i := 0; i < len(backups) && err == nil; i++ {
 			err = f.addBackups(cmd.Context(), a, backups[i])
@@ -74,7 +72,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 		if f.Timeout = a.Settings.Timeout; err == nil {
 			err = run(cmd.Context())
 		}
-		return withoutFaultList(err)
+		return err
 	}
 	fs := c.Flags()
 	fs.StringVar(&f.Dir, "dir", "", "cluster directory; created if it is missing")
@@ -144,15 +142,4 @@ func (f *InitFlags) topology(restoring, byFlags bool) (err error) {
 		return cmdutil.Usage(err.Error())
 	}
 	return nil
-}
-
-// withoutFaultList cuts the list of faults from an error's text, since [cmdutil.App.Report] prints them one by one.
-func withoutFaultList(err error) error {
-	e, ok := errors.AsType[*dsv.Error](err)
-	if !ok || len(e.Faults) == 0 {
-		return err
-	}
-	short := *e
-	short.Detail, _, _ = strings.Cut(e.Detail, ":\n")
-	return &short
 }

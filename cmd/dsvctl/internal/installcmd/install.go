@@ -101,5 +101,5 @@ func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machi
 	case err == nil && file != "-":
 		a.Note("%s contains private keys, so delete it from this machine. Then check the machine with dsvctl doctor.", file)
 	}
-	return withoutFaultList(err)
+	return err
 }
