@@ -3,6 +3,8 @@ package auditcmd
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -34,16 +36,19 @@ const withoutLimit = "forever"
 
 // behindOptions are the flags of dsvctl audit readers --behind.
 type behindOptions struct {
-	enabled bool
-	except  []string
-	wait    string
+	enabled       bool
+	except        []string
+	ignoreExpired bool
+	wait          string
 
-	layersErr error // why the readers of lower layers are unknown
+	layersErr        error // why the readers of lower layers are unknown
+	hasPartialRights bool
 }
 
 func (o *behindOptions) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.enabled, "behind", false, "list only callers whose last read was of a version that is no longer current")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, "with --behind, leave out these callers, replicas or NS:KEY; * matches any text")
+	cmd.Flags().BoolVar(&o.ignoreExpired, "ignore-expired", false, "with --behind, assume that replicas whose logins have expired are gone")
 	cmd.Flags().StringVar(&o.wait, "wait", "", "with --behind, wait until nobody is behind, but at most for this `time`")
 	cmd.Flags().Lookup("wait").NoOptDefVal = withoutLimit
 }
@@ -64,7 +69,7 @@ func (o *behindOptions) takeTime(list []string) []string {
 // check refuses flags that are malformed or do not go together, and puts those of --except into the form of records.
 func (o *behindOptions) check(cmd *cobra.Command) (err error) {
 	if !o.enabled {
-		return cmdutil.RefuseFlags(cmd, "goes with --behind", "except", "wait")
+		return cmdutil.RefuseFlags(cmd, "goes with --behind", "except", "ignore-expired", "wait")
 	}
 	for i, pattern := range o.except {
 		if o.except[i], err = auditCaller(pattern); err != nil {
@@ -107,10 +112,9 @@ func (o *behindOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Client
 	}
 	err = a.Print(answer, func(w io.Writer) { lastReadsTable(w, answer.Behind) })
 	if o.layersErr != nil {
-		a.Note("WARNING: to find those who still have a value from a lower layer, the token needs audit there, and list and history here: %v",
-			o.layersErr)
+		a.Note("WARNING: to find those who still have a value from a lower layer, %v", o.layersErr)
 	}
-	verdict := reportVerdict(a, answer, f)
+	verdict := o.reportVerdict(a, answer, f)
 	return cmp.Or(err, verdict)
 }
 
@@ -165,21 +169,47 @@ func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Clien
 	case answer.NoSecret && len(answer.Behind) == 0:
 		return answer, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there has never been a secret "+subjectOf(f)+": check the name")
 	}
-	if err := addOverridden(ctx, a, c, f, &answer); dsv.KindOf(err) == dsv.KindDenied {
+	o.leaveOut(&answer, f.Since)
+	layers := layerSearch{a, c, f, &answer}
+	switch {
+	case len(layers.knownUppers()) > 0:
+		err = layers.addKnown(ctx)
+	case len(answer.Behind) == 0: // This search is long, and otherwise cannot change the verdict.
+		err = layers.addInferred(ctx)
+	}
+	switch {
+	case dsv.KindOf(err) == dsv.KindDenied:
+		o.layersErr = fmt.Errorf("the token needs audit there, and list and history here: %w", err)
+	case errors.Is(err, errTooManyToInfer):
 		o.layersErr = err
-		answer.Partial = true
-	} else if err != nil {
+	case err != nil:
 		return answer, err
 	}
-	for _, list := range readers.Lists(&answer) {
-		*list = slices.DeleteFunc(*list, func(r dsv.AuditReader) bool {
-			return r.Last.Before(f.Since) || o.leavesOut(r) // Nodes round the time down to its minute.
-		})
-	}
-	return readers.Judge(answer), nil
+	o.hasPartialRights = answer.Partial
+	answer.Partial = answer.Partial || err != nil
+	o.leaveOut(&answer, f.Since)
+	return o.judge(answer), nil
 }
 
-func (o *behindOptions) leavesOut(r dsv.AuditReader) bool {
+// leaveOut removes the readers of --except, and those who have not read since a time.
+func (o *behindOptions) leaveOut(answer *dsv.AuditReaders, since time.Time) {
+	for _, list := range readers.Lists(answer) {
+		*list = slices.DeleteFunc(*list, func(r dsv.AuditReader) bool {
+			return r.Last.Before(since) || o.isExcepted(r) // Nodes round the time down to its minute.
+		})
+	}
+}
+
+// judge sets the verdict. Replicas that it ignores stay in the answer.
+func (o *behindOptions) judge(answer dsv.AuditReaders) dsv.AuditReaders {
+	answer = readers.Judge(answer)
+	if o.ignoreExpired && answer.Verdict == dsv.AuditUndecided && !readers.MayLackReads(answer) {
+		answer.Verdict = dsv.AuditNobodyBehind
+	}
+	return answer
+}
+
+func (o *behindOptions) isExcepted(r dsv.AuditReader) bool {
 	return slices.ContainsFunc(o.except, func(pattern string) bool {
 		names := []string{r.Caller, r.CallerName, r.Replica}
 		if strings.Contains(pattern, ":") && r.Key != "" { // A pattern for callers must not hide a secret by chance.
@@ -232,8 +262,8 @@ func lastReadNote(r dsv.AuditReader) string {
 }
 
 // reportVerdict says the verdict with what it cannot know, and returns its exit code.
-func reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) error {
-	warnOfMissingReads(a, answer, f)
+func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) error {
+	o.warnOfMissingReads(a, answer, f)
 	for _, warning := range []string{lastread.EndedWarning(answer.Ended), lastread.SharedWarning(answer.Current)} {
 		if warning != "" {
 			a.Note("note: %s", warning)
@@ -251,24 +281,29 @@ func reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) e
 		return exit.Error(exit.Conflict)
 	case dsv.AuditUndecided:
 		a.Note("nobody is known to be behind, but the audit log cannot rule it out")
-		if !answer.Partial && len(answer.Silent) == 0 {
+		if readers.HasEnded(answer) && !o.ignoreExpired {
+			a.Note("a replica that logs in only at its start may still run after its login has expired: check that the old ones are gone, " +
+				"and give --ignore-expired")
+		}
+		if readers.MayLackReads(answer) && !answer.Partial && len(answer.Silent) == 0 {
 			a.Note("to get a verdict, restart the programs that are older than the times above, and give --since a time after those")
 		}
 		return exit.Error(exit.Degraded)
 	}
-	if len(answer.Ended) > 0 {
-		a.Note("nobody is behind, unless one of those replicas still runs: check that they are gone, since a program may log in only at its start")
+	if readers.HasEnded(answer) {
+		a.Note("nobody is behind, if the replicas with expired logins are gone")
 	} else {
 		a.Note("nobody is behind")
 	}
 	if len(answer.Current) == 0 {
 		a.Note("note: no read of the current value counts either, so programs may take theirs from another name or layer")
 	}
-	a.Note("DSV cannot see a value that is used from a fallback file or a copy, nor whether a program has applied what it read")
+	a.Note("DSV cannot see a value that is used from a fallback file, a copy or a layer that you may not audit, " +
+		"nor whether a program has applied what it read")
 	return nil
 }
 
-func warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) {
+func (o *behindOptions) warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) {
 	var replicas []dsv.AuditReader
 	for _, r := range answer.Uncertain {
 		if !r.Summed {
@@ -281,7 +316,7 @@ func warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilt
 	if len(replicas) > 0 {
 		a.Note("WARNING: recent logins may be missing, so these may still run with an old value: %s", lastread.Names(replicas))
 	}
-	if answer.Partial {
+	if o.hasPartialRights {
 		warnOfPartialAnswer(a, f)
 	}
 	if !isComplete(answer.AuditCoverage) {

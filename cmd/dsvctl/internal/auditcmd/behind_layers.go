@@ -2,7 +2,9 @@ package auditcmd
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -14,93 +16,188 @@ import (
 // overridden is the state of a value that was read from a layer before a higher one got a secret with the same key.
 const overridden = "overridden"
 
-// addOverridden adds to an answer those who still have a value from a lower layer that a selected secret now overrides.
-// Only the project knows its layers, so no node can list them.
-func addOverridden(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter, answer *dsv.AuditReaders) error {
-	for _, upper := range selectedLayers(a, f) {
-		for _, lower := range a.Settings.LayersBelow(upper) {
-			below, err := c.AuditReaders(ctx, dsv.AuditFilter{Namespace: lower.String(), Key: f.Key, Since: f.Since})
-			if err != nil {
-				return err
-			}
-			candidates := below.Current
-			if f.Key != "" || !dsv.LiesUnder(lower.String(), f.Namespace) { // Otherwise the answer has the others already.
-				candidates = slices.Concat(candidates, below.Behind)
-			}
-			candidates = slices.DeleteFunc(candidates, func(r dsv.AuditReader) bool {
-				return r.Namespace != lower.String() || hasReadSince(*answer, upper, r)
-			})
-			if err := addIfOverridden(ctx, a, upper, candidates, answer); err != nil {
-				return err
-			}
-			if !below.NoSecret {
-				answer.Partial = answer.Partial || below.Partial
-				answer.AuditCoverage = joinCoverage(answer.AuditCoverage, below.AuditCoverage)
-			}
-		}
-	}
-	return nil
+var errTooManyToInfer = errors.New("run this in the project's directory, or give --since: the cluster has too many reads to infer the layers")
+
+// layerSearch adds to an answer those who still have a value from a lower layer that a selected secret now overrides.
+// Nodes know no layers, so none can list them.
+type layerSearch struct {
+	app    *cmdutil.App
+	client *client.Client
+	filter dsv.AuditFilter
+	answer *dsv.AuditReaders
 }
 
-// selectedLayers returns the namespaces that a filter selects and that may be layers of the project.
-func selectedLayers(a *cmdutil.App, f dsv.AuditFilter) []string {
-	layers := []string{f.Namespace}
-	for _, e := range a.Settings.Project.Stacks() {
+// knownUppers returns the selected namespaces that override others in the project.
+func (s layerSearch) knownUppers() []string {
+	layers := []string{s.filter.Namespace}
+	for _, e := range s.app.Settings.Project.Stacks() {
 		for _, ns := range e.Namespaces {
-			if f.Key == "" && dsv.LiesUnder(ns, f.Namespace) && !slices.Contains(layers, ns) {
+			if s.filter.Key == "" && dsv.LiesUnder(ns, s.filter.Namespace) && !slices.Contains(layers, ns) {
 				layers = append(layers, ns)
 			}
 		}
 	}
-	return layers
+	return slices.DeleteFunc(layers, func(ns string) bool { return len(s.app.Settings.LayersBelow(ns)) == 0 })
 }
 
-// hasReadSince reports whether a reader has later read the same key in another namespace.
-func hasReadSince(answer dsv.AuditReaders, namespace string, r dsv.AuditReader) bool {
-	isLater := func(other dsv.AuditReader) bool {
-		isSameReader := other.Caller == r.Caller && other.Replica == r.Replica
-		return isSameReader && other.Namespace == namespace && other.Key == r.Key && other.Last.After(r.Last.Time)
-	}
-	return slices.ContainsFunc(readers.Lists(&answer), func(list *[]dsv.AuditReader) bool { return slices.ContainsFunc(*list, isLater) })
-}
-
-// addIfOverridden adds the readers whose keys are live in upper now, and were not when they read. Whoever has read the
-// lower layer in spite of an override belongs to another environment.
-func addIfOverridden(ctx context.Context, a *cmdutil.App, upper string, candidates []dsv.AuditReader, answer *dsv.AuditReaders) error {
-	if len(candidates) == 0 {
-		return nil
-	}
-	c, err := a.WithEndToEndToken().Client()
-	if err != nil {
-		return err
-	}
-	live, err := migrate.Cluster{Client: c, Namespace: upper}.List(ctx, dsv.ListOptions{})
-	if err != nil {
-		return err
-	}
-	for _, name := range live {
-		var history dsv.History
-		for _, r := range candidates {
-			if r.Key != name.Key {
-				continue
+// addKnown searches the layers that the project names.
+func (s layerSearch) addKnown(ctx context.Context) error {
+	for _, upper := range s.knownUppers() {
+		for _, lower := range s.app.Settings.LayersBelow(upper) {
+			below, err := s.client.AuditReaders(ctx, dsv.AuditFilter{Namespace: lower.String(), Key: s.filter.Key, Since: s.filter.Since})
+			if err != nil {
+				return err
 			}
-			if history.Versions == nil {
-				path, _ := dsv.ParsePath(upper, r.Key) // The node has listed it.
-				if history, err = c.History(ctx, path, nil); err != nil {
-					return err
-				}
+			candidates := slices.DeleteFunc(s.candidates(below, upper), func(r dsv.AuditReader) bool { return r.Namespace != lower.String() })
+			hit, err := s.overriddenAmong(ctx, upper, candidates)
+			if err != nil {
+				return err
 			}
-			r.State = overridden
-			switch {
-			case wasLive(history, r.Last):
-			case r.Replica != "" && r.TokenEnded:
-				answer.Ended = append(answer.Ended, r)
-			default:
-				answer.Behind = append(answer.Behind, r)
+			for _, r := range hit {
+				s.add(r)
+			}
+			if !below.NoSecret {
+				s.answer.Partial = s.answer.Partial || below.Partial
+				s.answer.EndedOmitted = s.answer.EndedOmitted || below.EndedOmitted
+				s.answer.AuditCoverage = joinCoverage(s.answer.AuditCoverage, below.AuditCoverage)
 			}
 		}
 	}
 	return nil
+}
+
+// addInferred searches all that the token may audit. A namespace counts as a lower layer for a caller that has read a
+// key there just after it had looked into the selected namespace, as a run over layers does.
+func (s layerSearch) addInferred(ctx context.Context) error {
+	all, err := s.client.AuditReaders(ctx, dsv.AuditFilter{Since: s.filter.Since})
+	if dsv.KindOf(err) == dsv.KindTooLarge {
+		return errTooManyToInfer
+	}
+	if err != nil {
+		return err
+	}
+	s.answer.EndedOmitted = s.answer.EndedOmitted || all.EndedOmitted
+	uppers, err := s.selectedNamespaces(ctx)
+	if err != nil {
+		return err
+	}
+	for _, upper := range uppers {
+		candidates := s.candidates(all, upper)
+		hit, denied := s.overriddenAmong(ctx, upper, candidates)
+		if dsv.KindOf(denied) == dsv.KindDenied { // That matters only if one of the candidates has used layers.
+			hit = candidates
+		} else if denied != nil {
+			return denied
+		}
+		for _, r := range hit {
+			switch looked, err := s.hadLookedInto(ctx, upper, r); {
+			case err != nil:
+				return err
+			case looked && denied != nil:
+				return denied
+			case looked:
+				s.add(r)
+			}
+		}
+	}
+	return nil
+}
+
+// selectedNamespaces returns the namespace of the filter, and those below it that it selects and the token may list.
+func (s layerSearch) selectedNamespaces(ctx context.Context) ([]string, error) {
+	if s.filter.Key != "" {
+		return []string{s.filter.Namespace}, nil
+	}
+	c, err := s.app.WithEndToEndToken().Client()
+	if err != nil {
+		return nil, err
+	}
+	all, err := migrate.Namespaces(ctx, c, dsv.ListOptions{Prefix: s.filter.Namespace})
+	if dsv.KindOf(err) == dsv.KindDenied {
+		return []string{s.filter.Namespace}, nil
+	}
+	return all, err
+}
+
+// hadLookedInto reports whether a reader's caller has looked for secrets in a namespace just before its read.
+func (s layerSearch) hadLookedInto(ctx context.Context, namespace string, r dsv.AuditReader) (bool, error) {
+	const clockSkew = time.Second // The two requests may have gone to different nodes.
+	f := dsv.AuditFilter{Namespace: namespace, Caller: r.Caller, Since: r.Last.Add(-time.Minute), Until: r.Last.Add(clockSkew)}
+	isLook := func(e dsv.AuditEvent) bool {
+		return e.Namespace == namespace && slices.Contains([]dsv.AuditOp{dsv.AuditList, dsv.AuditMetadata, dsv.AuditRead}, e.Operation)
+	}
+	for after := ""; ; {
+		page, err := s.client.AuditEvents(ctx, f, after, 0)
+		if found := slices.ContainsFunc(page.Events, isLook); found || err != nil || page.Next == "" {
+			return found, err
+		}
+		after = page.Next
+	}
+}
+
+// candidates returns the readers of other namespaces than upper who have not read the same key in upper since. It leaves
+// out those that the answer counts already.
+func (s layerSearch) candidates(below dsv.AuditReaders, upper string) []dsv.AuditReader {
+	type reader struct{ caller, replica, key string }
+	lastInUpper := map[reader]time.Time{}
+	for _, list := range readers.Lists(s.answer) {
+		for _, r := range *list {
+			if r.Namespace == upper {
+				lastInUpper[reader{r.Caller, r.Replica, r.Key}] = r.Last.Time
+			}
+		}
+	}
+	ended := slices.Clone(below.Ended)
+	for i := range ended {
+		ended[i].TokenEnded = true
+	}
+	old := slices.DeleteFunc(slices.Concat(below.Behind, below.Uncertain, ended), func(r dsv.AuditReader) bool {
+		return s.filter.Key == "" && dsv.LiesUnder(r.Namespace, s.filter.Namespace)
+	})
+	return slices.DeleteFunc(slices.Concat(below.Current, old), func(r dsv.AuditReader) bool {
+		isSelected := r.Key != "" && (s.filter.Key == "" || r.Key == s.filter.Key)
+		return !isSelected || r.Namespace == upper || lastInUpper[reader{r.Caller, r.Replica, r.Key}].After(r.Last.Time)
+	})
+}
+
+// overriddenAmong returns the readers whose keys are live in upper now, and were not when they read. Whoever has read the
+// lower layer in spite of an override belongs to another environment.
+func (s layerSearch) overriddenAmong(ctx context.Context, upper string, candidates []dsv.AuditReader) (hit []dsv.AuditReader, _ error) {
+	if len(candidates) == 0 {
+		return nil, nil
+	}
+	c, err := s.app.WithEndToEndToken().Client()
+	if err != nil {
+		return nil, err
+	}
+	live, err := migrate.Cluster{Client: c, Namespace: upper}.List(ctx, dsv.ListOptions{Prefix: s.filter.Key})
+	if err != nil {
+		return nil, err
+	}
+	byKey := map[string][]dsv.AuditReader{}
+	for _, r := range candidates {
+		byKey[r.Key] = append(byKey[r.Key], r)
+	}
+	for _, name := range live {
+		if len(byKey[name.Key]) == 0 {
+			continue
+		}
+		history, err := c.History(ctx, name.Path, nil)
+		if err != nil {
+			return nil, err
+		}
+		hit = append(hit, slices.DeleteFunc(byKey[name.Key], func(r dsv.AuditReader) bool { return wasLive(history, r.Last) })...)
+	}
+	return hit, nil
+}
+
+func (s layerSearch) add(r dsv.AuditReader) {
+	r.State = overridden
+	if r.Replica != "" && r.TokenEnded {
+		s.answer.Ended = append(s.answer.Ended, r)
+	} else {
+		s.answer.Behind = append(s.answer.Behind, r)
+	}
 }
 
 func wasLive(history dsv.History, at dsv.Time) bool {
