@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 	"sort"
+
+	"github.com/dsvault/dsv/internal/cli/base64text"
 )
 
 const (
@@ -16,22 +18,12 @@ const (
 	// wordEvidence is how many bytes of a value an ordinary word must decode to before it is held back beyond its end.
 	wordEvidence = 3
 
-	noSextet = 0xff
+	noSextet = base64text.NoDigit
 	markBits = 62 // of + and -, which also begin the lines of a diff
 )
 
 // sextets has the six bits of each character of the standard and the URL alphabet.
-var sextets = func() (table [256]byte) {
-	for i := range table {
-		table[i] = noSextet
-	}
-	for i, b := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/") {
-		table[b] = byte(i)
-	}
-	table['-'] = table['+']
-	table['_'] = table['/']
-	return table
-}()
+var sextets = base64text.Values
 
 // searchBase64 searches the run of base64 that begins at a position, unless that lies in the previous one.
 func (l *layer) searchBase64(start int) {
@@ -41,11 +33,16 @@ func (l *layer) searchBase64(start int) {
 	}
 	run.read(&l.reader, start, layout{})
 	l.searchRun()
-	end, perhaps := run.end, run.perhaps
+	end, perhaps, mayHavePrefix := run.end, run.perhaps, run.mayHavePrefix
 	for _, as := range [...]layout{{markColumn: perhaps.markColumn}, {literalPlus: perhaps.literalPlus}} {
 		if as != (layout{}) {
 			run.read(&l.reader, start, as)
 			l.searchRun()
+		}
+	}
+	for rule, isPossible := range mayHavePrefix {
+		if isPossible && end > l.prefixedEnd[rule] { // Otherwise the reading from an earlier line has covered this run.
+			l.searchBehindPrefixes(start, prefixRule(rule))
 		}
 	}
 	run.end = end
@@ -64,6 +61,7 @@ func (l *layer) searchRun() {
 		evidence = max(evidence, run.evidence(l.text))
 		l.noteLastSextet(evidence)
 	}
+	l.searchHex(run, isOpen, evidence)
 	run.pack(l.text)
 	for shift := 0; shift < 8; shift += 2 {
 		decoded := run.decode(shift)
@@ -118,7 +116,7 @@ func (l *layer) noteLastSextet(evidence int) {
 // that takes more, or the last letters of many lines would wait for the next line.
 func (run *base64Run) evidence(text []byte) int {
 	mayBePrompt := bytes.ContainsAny(text[run.end-run.gap:run.end], "#>")
-	if run.gap == 0 || run.looksEncoded(text) && !mayBePrompt {
+	if run.gap == 0 || run.looksEncoded(text) && !mayBePrompt && run.as.prefix == noPrefix {
 		return 0
 	}
 	return wordEvidence
@@ -148,11 +146,7 @@ func (run *base64Run) pack(text []byte) {
 	var word uint64
 	var n, bits int
 	for _, p := range run.pieces {
-		chars := text[p.start:p.end]
-		if p.escaped != 0 {
-			chars = []byte{p.escaped}
-		}
-		for _, b := range chars {
+		for _, b := range p.chars(text) {
 			word = word<<6 | uint64(sextets[b])
 			if bits += 6; bits == 48 {
 				binary.BigEndian.PutUint64(packed[n:], word<<16)

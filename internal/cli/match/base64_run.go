@@ -18,13 +18,19 @@ type base64Run struct {
 	as      layout // how it was read
 	perhaps layout // how else it could be meant
 
+	mayHavePrefix [prefixRules]bool // by which rules it could go on in the next line of a log
+	prefixedEnd   int               // where its last word ends that such a rule has led to
+
 	packed, decoded []byte
 }
 
-// layout decides what a plus or minus at the start of a line means, since they are also characters of base64.
+// layout decides what the start of a line means, since a plus, a minus and a timestamp have characters of base64 too.
 type layout struct {
 	markColumn  int  // where they are the marks of a diff, from 1; or 0
 	literalPlus bool // in a URL, a plus is no space
+
+	prefix          prefixRule
+	joinsUnfinished bool // the rule is also applied to a last line that may go on
 }
 
 // piece is a part of a run: characters that stand for themselves, or one that is escaped.
@@ -35,24 +41,36 @@ type piece struct {
 	escaped      byte  // or 0
 }
 
-func (p piece) sextet(text []byte, i int) byte {
+// chars returns the characters that the piece stands for.
+func (p piece) chars(text []byte) []byte {
 	if p.escaped != 0 {
-		return sextets[p.escaped]
+		return []byte{p.escaped}
 	}
-	return sextets[text[p.start+i]]
+	return text[p.start:p.end]
 }
+
+func (p piece) sextet(text []byte, i int) byte { return sextets[p.chars(text)[i]] }
 
 // read reads the run that begins at a position.
 func (run *base64Run) read(r *reader, start int, as layout) {
 	*run = base64Run{start: start, end: start, as: as, pieces: run.pieces[:0], packed: run.packed, decoded: run.decoded}
 	var skipped chain
 	column := 0 // of the next character, as long as its line has only a margin
+	isBehindPrefix := false
 	for run.gap <= maxGap {
 		next, ok := run.next(r, skipped)
+		isSextet := ok && next.char.isByte() && sextets[next.char] != noSextet
+		if !isSextet && run.endsLongLine(r.text) && run.skipPrefix(r) {
+			if run.cut {
+				return
+			}
+			isBehindPrefix = true
+			next, ok = run.next(r, 0)
+			isSextet = ok && next.char.isByte() && sextets[next.char] != noSextet
+		}
 		if !ok {
 			return
 		}
-		isSextet := next.char.isByte() && sextets[next.char] != noSextet
 		if isSextet && column > 0 && sextets[next.char] == markBits {
 			run.perhaps.markColumn = min(column, cmp.Or(run.perhaps.markColumn, column))
 			isSextet = column != as.markColumn
@@ -67,12 +85,16 @@ func (run *base64Run) read(r *reader, start int, as layout) {
 		}
 		skipped = skipped.with(next.chain)
 		if !isSextet {
+			isBehindPrefix = false
 			run.gap += next.end - run.end
 			run.end = next.end
 			continue
 		}
 		run.add(r.text, next, skipped)
 		skipped = 0
+		if isBehindPrefix {
+			run.prefixedEnd = run.end
+		}
 	}
 }
 

@@ -21,6 +21,7 @@ const (
 	inBase64
 	inUTF16
 	inUTF32
+	inHex
 	inMargins
 
 	innermost chain = 15
@@ -28,7 +29,7 @@ const (
 
 var encodingNames = [...]string{
 	inJSON: "JSON", inQuotes: "quoted", inURL: "URL", inXML: "XML", inLatin1: "Latin-1",
-	inBase64: "base64", inUTF16: "UTF-16", inUTF32: "UTF-32", inMargins: "indented",
+	inBase64: "base64", inUTF16: "UTF-16", inUTF32: "UTF-32", inHex: "hex", inMargins: "indented",
 }
 
 // around returns the chain in which c encodes what inner has encoded.

@@ -6,7 +6,7 @@
 //   - An escape stands for one character. Nothing says whether a backslash or a percent sign begins one, so a reader lists
 //     all that the bytes at a position can mean, and a walk follows each of these readings through the tree of values.
 //     A walk begins at the value's first byte, so the bytes before it cannot change what it reads.
-//   - Base64, UTF-16 and UTF-32 change every byte. Each run of them is decoded and searched like the input, as a layer below it.
+//   - Base64, hexadecimal, UTF-16 and UTF-32 change every byte. Each run of them is decoded and searched like the input, as a layer below it.
 //
 // Filters rule out nearly all positions before a walk begins. A search keeps no state between two writes: it says
 // from which position more text could complete a value, and its caller passes the text from there again.

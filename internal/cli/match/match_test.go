@@ -3,6 +3,8 @@ package match
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/hex"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -128,6 +130,7 @@ func TestForms(t *testing.T) {
 		{`say "hi" twice`, "", `say ""hi"" twice`, "", "quoted"},
 		{"a<b&c'd\"é€", "", "a&lt;b&amp;c&#39;d&#x22;&eacute;&euro;", "", "XML"},
 		{"a b+c/d=e", "", "a+b%2Bc%2fd%3De", "", "URL"},
+		{"sk_live_1", "key=0xa", "736B5F6c6976655f31", "ff", "hex"},
 		{"sk_live_1", "", "%73%6b%5f%6c%69%76%65%5f%31", "", "URL"},
 		{"a=b:c d#é", "", `a\=b\:c\ d\#\u00e9`, "", "quoted"},
 		{"first,second", "", "first,\\\r\n    second", "", "quoted"},
@@ -182,6 +185,38 @@ func TestForms(t *testing.T) {
 		}
 		if got := m.Masked(text); got != c.before+Mask+c.after {
 			t.Errorf("%q became %q", text, got)
+		}
+	}
+}
+
+func TestFindsAValueThatWrapsInALog(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	pod := "[pod/shop-web-7d9f8b6c5d-abcde/the-container-of-the-shop] "
+	formats := []func(n int, line string) string{
+		func(n int, line string) string { return fmt.Sprintf("2026-03-14T09:12:%02d.123Z %s\n", n, line) },
+		func(n int, line string) string { return fmt.Sprintf("web-1  | [%d] %s\r\n", 1<<(4*n), line) },
+		func(_ int, line string) string { return pod + line + "\n" },
+		func(_ int, line string) string {
+			return `{"log":"` + strings.ReplaceAll(line, "/", `\/`) + `\n","stream":"stdout"}` + "\n"
+		},
+	}
+	for range long.Choose(200, 20_000) {
+		value := randomText(r, alphanumerics+"?>~", 16+r.IntN(100))
+		text := randomText(r, alphanumerics, r.IntN(120)) + value + randomText(r, alphanumerics, r.IntN(2)*r.IntN(80))
+		form := []string{"base64", "hex"}[r.IntN(2)]
+		encoded := map[string]string{"base64": b64(text), "hex": hex.EncodeToString([]byte(text))}[form]
+		format := formats[r.IntN(len(formats))]
+		log := format(0, "sha256:"+randomText(r, "0123456789abcdef", r.IntN(2)*64))
+		for n, line := range slices.Collect(slices.Chunk([]byte(encoded), []int{60, 64, 76}[r.IntN(3)])) {
+			log += format(n, string(line))
+		}
+		log += format(9, "done")
+		m := matcherOf(value)
+		if got := scan(m, split(r, log)...); len(got) != 1 || !strings.HasPrefix(got[0].Form, form) {
+			t.Fatalf("found %v of %q in\n%s", got, value, log)
+		}
+		if got := mask(m, split(r, log)...); !strings.Contains(got, Mask) || !strings.HasSuffix(got, format(9, "done")) {
+			t.Fatalf("%q is masked as\n%s", value, got)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 // Match is one occurrence of a value.
 type Match struct {
 	Value int // its index among the matcher's values
-	// Form is plain, diff, indented, JSON, quoted, URL, XML, base64, Latin-1, UTF-16 or UTF-32, or a chain such as
+	// Form is plain, diff, indented, JSON, quoted, URL, XML, base64, hex, Latin-1, UTF-16 or UTF-32, or a chain such as
 	// "JSON in base64".
 	Form         string
 	Start, End   int64 // offsets in the stream

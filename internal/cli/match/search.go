@@ -61,6 +61,9 @@ type layer struct {
 	escapes []reading      // a copy, since a walk reads too
 	base64  base64Run
 	wide    wideRuns
+	nibbles []byte
+
+	prefixedEnd [prefixRules]int // of the latest run that was read by each rule
 }
 
 func newLayer(m *Matcher, depth int) *layer {
@@ -79,6 +82,7 @@ func (l *layer) search(text []byte, final bool, evidence int) {
 	l.evidence = evidence
 	l.walked = [MinLength]int{}
 	l.base64.end = 0
+	l.prefixedEnd = [prefixRules]int{}
 	l.wide.reset()
 
 	f := l.matcher.filter

@@ -11,17 +11,16 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lazy"
+	"github.com/dsvault/dsv/internal/cli/base64text"
 )
 
 // Base64 is opened only from where packed data begins in it. The search of the text itself finds the values in all other.
 
 const (
 	// minLine is how many digits a line of base64 must have to begin packed data, or to be continued by the next line.
-	minLine = 40
+	minLine = base64text.MinLine
 	// maxGap bounds what may stand between the digits of two lines.
 	maxGap = 256
-
-	noDigit = 0xff
 )
 
 // errElided ends base64 whose author has replaced the rest by dots. That is no damage, since nothing more is there.
@@ -103,38 +102,6 @@ func (l *level) readBase64(start base64Decoder) error {
 	return nil
 }
 
-// digitValues has the value of each digit of the standard alphabet and of that for URLs, and noDigit for other bytes.
-var digitValues = func() (values [256]byte) {
-	for i := range values {
-		values[i] = noDigit
-	}
-	for i, digit := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/" {
-		values[digit] = byte(i)
-	}
-	values['-'] = values['+']
-	values['_'] = values['/']
-	return values
-}()
-
-// escapedDigit is a + or / as JSON, URLs and XML escape it.
-var escapedDigit = lazy.Regexp(`\A(?i:(\\{1,4}u002b|%2b|&#43;|&#x2b;)|\\{1,7}/|\\{1,4}u002f|%2f|&#47;|&#x2f;)`)
-
-// digitAt returns the value and the length of the digit with which text begins. Without one, the length is 0.
-func digitAt(text []byte) (value byte, length int) {
-	switch {
-	case len(text) == 0:
-	case digitValues[text[0]] != noDigit:
-		return digitValues[text[0]], 1
-	case text[0] == '\\' || text[0] == '%' || text[0] == '&':
-		if found := escapedDigit().FindSubmatch(text[:min(len(text), 16)]); found != nil && found[1] != nil {
-			return digitValues['+'], len(found[0])
-		} else if found != nil {
-			return digitValues['/'], len(found[0])
-		}
-	}
-	return 0, 0
-}
-
 // base64Decoder decodes digit by digit. Unlike the package base64, it can stop at any byte that is no digit.
 type base64Decoder struct {
 	bits    uint
@@ -145,7 +112,7 @@ type base64Decoder struct {
 // decode returns how many bytes it has decoded, and how much of text that took.
 func (d *base64Decoder) decode(into, text []byte) (n, used int) {
 	for n < len(into) {
-		value, length := digitAt(text[used:])
+		value, length := base64text.DigitAt(text[used:])
 		if length == 0 {
 			break
 		}
@@ -204,7 +171,7 @@ func (r *base64Reader) gap(head []byte) int {
 	}
 	rest := head[lineStart:]
 	line, _, _ := bytes.Cut(rest[:min(len(rest), maxGap+minLine)], []byte("\n"))
-	start := r.firstDigit(line)
+	start := base64text.FirstDigit(line, r.column)
 	if start < 0 {
 		return 0
 	}
@@ -222,25 +189,4 @@ func (r *base64Reader) gap(head []byte) int {
 	}
 	r.column = start
 	return lineStart + start
-}
-
-// firstDigit returns where the base64 of a line begins, or -1. A short last line is taken to begin like the one before.
-func (r *base64Reader) firstDigit(line []byte) int {
-	short := -1
-	for at := 0; at < len(line); {
-		var d base64Decoder
-		var decoded [minLine / 4 * 3]byte
-		_, used := d.decode(decoded[:], line[at:])
-		if d.digits == minLine {
-			return at
-		}
-		if used > 0 && short < 0 && at >= r.column {
-			short = at
-		}
-		if at += used; hasPrefix(line[at:], `\n`) {
-			break
-		}
-		at++
-	}
-	return short
 }
