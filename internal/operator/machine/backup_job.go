@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv/deploy/systemd"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
@@ -81,10 +82,38 @@ func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) err
 		return m.writeDropIn(BackupService, "")
 	}
 	dir := filepath.Clean(job.Place)
-	if err := m.writeDropIn(BackupService, fmt.Sprintf("[Unit]\nRequiresMountsFor=%[1]s\n\n[Service]\nReadWritePaths=%[1]s\n", dir)); err != nil {
+	if err := m.preparePlace(ctx, dir, cfg.Cluster.Name+"-"+string(cfg.Node.ID), user); err != nil {
 		return err
 	}
-	return m.preparePlace(ctx, dir, cfg.Cluster.Name+"-"+string(cfg.Node.ID), user)
+	return m.writeDropIn(BackupService, placeDropIn(dir, m.mountPointsOf(ctx, dir)))
+}
+
+// placeDropIn lets the job write to dir, but only while one of points is mounted. Otherwise its backups would go to
+// the system disk, and count as good. The check looks at the mounts of process 1, since the job's sandbox always
+// makes dir a mount point.
+func placeDropIn(dir string, points []string) string {
+	const text = `[Unit]
+RequiresMountsFor=%[1]s
+
+[Service]
+ReadWritePaths=%[1]s
+ExecStartPre=+/bin/sh -c '{ %[2]s; } >/dev/null || { echo "no share is mounted for %[1]s, so no backup is taken: mount it"; exit 1; }'
+`
+	checks := lists.Map(points, func(point string) string { return "findmnt --task 1 --mountpoint " + point })
+	return fmt.Sprintf(text, dir, strings.Join(checks, " || "))
+}
+
+// mountPointsOf returns where the share with dir is mounted. If none is, it returns all places where one could be.
+func (m *Machine) mountPointsOf(ctx context.Context, dir string) (points []string) {
+	for point := dir; point != filepath.Dir(point); point = filepath.Dir(point) {
+		if m.Live {
+			if _, err := m.Run(ctx, "findmnt", "--mountpoint", point); err == nil {
+				return []string{point}
+			}
+		}
+		points = append(points, point)
+	}
+	return points
 }
 
 // ensureJobKey makes the job's key unless the node knows the present one. The private half never leaves the machine.
@@ -172,7 +201,7 @@ func (m *Machine) preparePlace(ctx context.Context, dir, stem string, user Owner
 		return nil
 	}
 	if point, _ := m.Run(ctx, "findmnt", "--noheadings", "--output", "TARGET", "--target", dir); point == "/" {
-		m.Printf("WARNING: %s is on this machine's system disk, so its backups are lost with the machine: mount a share there", dir)
+		m.Printf("WARNING: %s is on this machine's system disk, so the job takes no backups until you mount a share there", dir)
 	}
 	return nil
 }

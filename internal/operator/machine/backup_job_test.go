@@ -2,6 +2,8 @@ package machine
 
 import (
 	"os"
+	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
@@ -21,5 +23,20 @@ func TestANewMachineAdoptsOnlyItsOwnNodesBackups(t *testing.T) {
 				t.Errorf("beside %s, %s belongs to %v", other, path, owner)
 			}
 		}
+	}
+}
+
+func TestTheJobRunsOnlyWhileItsShareIsMounted(t *testing.T) {
+	need.Program(t, "findmnt")
+	passes := func(dir string) bool {
+		text := placeDropIn(dir, new(Machine).mountPointsOf(t.Context(), dir))
+		_, check, _ := strings.Cut(text, "ExecStartPre=+")
+		return exec.Command("sh", "-c", check).Run() == nil
+	}
+	if !passes("/proc/sys") {
+		t.Error("the job refuses a folder below a mount point")
+	}
+	if passes("/no-such-share/n1") {
+		t.Error("the job writes to the system disk")
 	}
 }

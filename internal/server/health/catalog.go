@@ -248,7 +248,7 @@ var (
 	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
 	// LevelBehind means that all members understand a higher format level than the active one.
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
-	// BackupOld means that no recent set of backups can be restored.
+	// BackupOld means that no recent set of backups can be restored, or that a backup job fails.
 	BackupOld = define("backup-old", Warning, "operate/backups", noEffect)
 	// TokenExpires means that a token will soon expire. Its findings only count such tokens, and never name them.
 	TokenExpires = define("token-expires", Warning, "guide/access", noEffect)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/status"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -28,6 +30,8 @@ const (
 	backupPause = time.Hour
 	// maxSyncWait is how long a job waits for its node to have all shards, before it takes an incomplete backup.
 	maxSyncWait = 6 * time.Hour
+	// maxJobSilence is how long a job, which runs every minute, may go without a good run.
+	maxJobSilence = 30 * time.Minute
 )
 
 // backupFacts are what decides whether a node needs a backup.
@@ -69,12 +73,40 @@ type backupSchedule struct {
 	recent       []time.Time // when backups were due within the last day
 	notBefore    time.Time
 	waitingSince time.Time // for the node to have all shards
+	lastGoodRun  time.Time // when the job last had nothing to do or stored a backup, or the node could not have served it
+}
+
+func (s *backupSchedule) noteGoodRun(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastGoodRun = now
+}
+
+// failingSince returns since when a job has had no good run, or zero if that is not long. installed returns when the
+// job was set up, and false if there is none.
+func (s *backupSchedule) failingSince(now time.Time, installed func() (time.Time, bool)) time.Time {
+	s.mu.Lock()
+	if s.lastGoodRun.IsZero() {
+		s.lastGoodRun = now
+	}
+	last := s.lastGoodRun
+	s.mu.Unlock()
+	if now.Sub(last) < maxJobSilence {
+		return time.Time{}
+	}
+	if at, exists := installed(); !exists || now.Sub(at) < maxJobSilence {
+		return time.Time{}
+	}
+	return last
 }
 
 // admit reports whether a backup is to be taken now. It is called each time that the job asks.
 func (s *backupSchedule) admit(now time.Time, needed, inSync bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !needed || !inSync {
+		s.lastGoodRun = now
+	}
 	if inSync || !needed || s.waitingSince.IsZero() {
 		s.waitingSince = now
 	}
@@ -123,6 +155,27 @@ func (n *Node) adviseBackupJob(newestFile time.Time, inSync bool) recovery.Advic
 		return recovery.Advice{Set: facts.cluster.Restorable}
 	}
 	return recovery.Advice{}
+}
+
+// failingBackupJob returns the finding about the node's installed backup job, or nil. A job that fails cannot report
+// that, so the node goes by the lack of good runs.
+func (n *Node) failingBackupJob() *health.Finding {
+	if n.opened.Load() == nil || n.seal.isSet() {
+		n.schedule.noteGoodRun(time.Now())
+		return nil
+	}
+	since := n.schedule.failingSince(time.Now(), func() (time.Time, bool) {
+		info, err := os.Stat(n.jobKeyFile())
+		if err != nil {
+			return time.Time{}, false
+		}
+		return info.ModTime(), true
+	})
+	if since.IsZero() {
+		return nil
+	}
+	return health.BackupOld.Newf("has a backup job that has not finished a run since %s: see journalctl -u 'dsv-backup*' on its machine",
+		since.UTC().Format(time.RFC3339))
 }
 
 // jobKeyFile returns the value of recovery.Source.JobKeyFile. The configuration does not name the file, so that it

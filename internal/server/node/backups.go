@@ -42,6 +42,8 @@ type ledgerContent struct {
 	// Restorable is the time of the newest set of backups that can be restored. It is stored, and not derived from
 	// Nodes, because backups made under another membership replace the entries of that set one by one.
 	Restorable time.Time `json:"restorable"`
+	// MembershipHash is the recovery.MembershipHash of that set, or 0 if release 0.5 has found it.
+	MembershipHash uint64 `json:"era,omitempty"`
 	// Seen is the time of the newest backup that was known when Restorable was found.
 	Seen time.Time `json:"seen,omitzero"`
 	// Protected lists the protected prefixes that a complete set of backups is known to contain.
@@ -145,12 +147,17 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	until := recovery.RestorableUntil(sameMembership, conf, l.lastTrim)
 	if until.After(l.content.Restorable) || inFuture(l.content.Restorable) {
 		l.content.Restorable = until
+		l.content.MembershipHash = membershipHash
 		l.content.Seen = until
 		for _, b := range sameMembership {
 			if b.Time.After(l.content.Seen) {
 				l.content.Seen = b.Time
 			}
 		}
+		l.markChanged()
+	}
+	if l.content.MembershipHash == 0 { // Assume the present members, so that the next change shows.
+		l.content.MembershipHash = membershipHash
 		l.markChanged()
 	}
 	// While a round of backups is under way, its files need not fit those of the round before. So NoSet is reported
@@ -162,7 +169,13 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 		}
 	}
 	noSet := len(since) > 0 && conf.MinHolders(since) >= conf.Q.K
-	return status.Backups{Newest: newest, Restorable: l.content.Restorable, NoSet: noSet, Unprotected: l.unprotected(conf, sameMembership)}
+	return status.Backups{
+		Newest:       newest,
+		Restorable:   l.content.Restorable,
+		OtherMembers: !l.content.Restorable.IsZero() && l.content.MembershipHash != membershipHash,
+		NoSet:        noSet,
+		Unprotected:  l.unprotected(conf, sameMembership),
+	}
 }
 
 // unprotected returns the protected prefixes that no set of backups is known to contain. The caller holds l.mu.
@@ -225,6 +238,7 @@ func (n *Node) saveBackupLedger(ctx context.Context, file string) {
 
 // onBackupStored implements recovery.Source.Stored.
 func (n *Node) onBackupStored(h recovery.Header) {
+	n.schedule.noteGoodRun(time.Now())
 	conf, err := h.Config()
 	if err != nil || h.Shortfall() != "" {
 		n.schedule.pause(time.Now())

@@ -41,7 +41,52 @@ func TestLedgerFindsTheNewestSetThatCanBeRestored(t *testing.T) {
 	backUp("a node that has forgotten changes nothing", "n3", 0, 20)
 	conf.Generation++
 	backUp("two logs do not mix", "n1", 40, 20)
+	if !l.summary(conf).OtherMembers {
+		t.Error("the set of the old log passes for one of the new")
+	}
 	backUp("the new log has a set", "n2", 50, 40)
+
+	conf.Members = []dsv.NodeID{"n1", "n6", "n3"}
+	conf.Holders[0] = conf.Members
+	warns := func() bool {
+		b := l.summary(conf)
+		b.MaxAge = time.Since(b.Restorable) + time.Hour
+		return b.Problem() != nil
+	}
+	backUp("n2 is replaced by a node without a job", "n1", 60, 40)
+	if !warns() {
+		t.Error("the backup of a replaced node counts without a warning")
+	}
+	backUp("the new node gets a job", "n6", 70, 60)
+	if warns() {
+		t.Error("a set of the present members gets a warning")
+	}
+}
+
+func TestAJobWithoutGoodRunsIsFailing(t *testing.T) {
+	var s backupSchedule
+	now := time.Now()
+	installed := now
+	exists := true
+	after := func(why string, wait time.Duration, want bool) {
+		t.Helper()
+		now = now.Add(wait)
+		if got := !s.failingSince(now, func() (time.Time, bool) { return installed, exists }).IsZero(); got != want {
+			t.Errorf("%s: failing is %v", why, got)
+		}
+	}
+	after("the node has just started", 0, false)
+	after("the job never asks", maxJobSilence, true)
+	s.admit(now, false, true)
+	after("nothing was due", maxJobSilence-time.Minute, false)
+	s.admit(now, true, true)
+	after("a due backup did not come", time.Minute, true)
+	s.admit(now, true, false)
+	after("it waits for the node's shards", time.Minute, false)
+	installed = now.Add(maxJobSilence)
+	after("it was just installed", maxJobSilence, false)
+	exists = false
+	after("there is none", day, false)
 }
 
 func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {

@@ -158,6 +158,9 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
+	if f := n.failingBackupJob(); f != nil {
+		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
+	}
 	found = append(found, n.exposedCredentials()...)
 	found = append(found, n.auditCheck.findings()...)
 	for _, f := range n.auditFindings() {

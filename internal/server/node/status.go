@@ -50,6 +50,9 @@ func (n *Node) describe(info *wire.Info) {
 	if f := n.failingIssuers(); f != nil {
 		addWarning(info, f)
 	}
+	if f := n.failingBackupJob(); f != nil {
+		addWarning(info, f)
+	}
 
 	o := n.opened.Load()
 	if o == nil {

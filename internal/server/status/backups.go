@@ -18,8 +18,9 @@ type Backups struct {
 	Outdated   []dsv.NodeID             // the members whose keys or CONFIG have changed since their newest backup
 	MaxAge     time.Duration            // 0 if the node expects no backups
 
-	Unprotected dsv.Protected // the protected prefixes that no set of backups is known to contain
-	Practice    bool          // the cluster was restored for practice, and gives no backups
+	OtherMembers bool          // the set of Restorable is from before a change of the members, their partitions or the log
+	Unprotected  dsv.Protected // the protected prefixes that no set of backups is known to contain
+	Practice     bool          // the cluster was restored for practice, and gives no backups
 }
 
 // addBackups adds the ages of the backups. A node that knows of no restorable set waits MaxAge from its start before it
@@ -60,6 +61,10 @@ func (b Backups) Problem() *health.Finding {
 		nodes := strings.Join(lists.Map(b.Outdated, func(id dsv.NodeID) string { return string(id) }), ", ")
 		return health.BackupOld.Newf("the backups of %s are from before a change of the keys, members, "+
 			"format level or Kafka log", nodes).WithNext(runJobs)
+	case b.OtherMembers:
+		return health.BackupOld.Newf("the newest complete set of backups, from %s, is from before a change of the members or Kafka log, "+
+			"so a restore may need the backups of a node that has left", since).
+			WithNext("Keep those backups until there is a new set. Check that enough of the present nodes have a backup job.")
 	}
 	return nil
 }
