@@ -64,10 +64,6 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	if len(faults) == 0 {
 		text, faults = dotenv.Render(file, lookup, to)
 	}
-	if len(faults) == 0 && to == shell() && len(names) > 0 { // Otherwise no program that the shell starts would get them.
-		defer clear(text)
-		return slices.Concat(text, []byte("export "+strings.Join(names, " ")+"\n")), nil
-	}
 	if len(faults) == 0 {
 		return text, nil
 	}
@@ -79,6 +75,16 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	}
 	const detail = "nothing was exported: leave these out with --except, or choose another --format"
 	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
+}
+
+// EncodeShellExport is EncodeEnv for a shell, with a last line that exports all names to the programs that it starts.
+func (all Secrets) EncodeShellExport() ([]byte, error) {
+	text, err := all.EncodeEnv(shell())
+	if err != nil || len(all) == 0 {
+		return text, err
+	}
+	defer clear(text)
+	return slices.Concat(text, []byte("export "+strings.Join(slices.Sorted(maps.Keys(all)), " ")+"\n")), nil
 }
 
 // CountDated counts the secrets whose expiry or due date an export of only the values would lose.

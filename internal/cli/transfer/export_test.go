@@ -33,8 +33,9 @@ func TestImportReadsAnExportedEnvFile(t *testing.T) {
 		for i := range password {
 			password[i] = letters[random.IntN(len(letters))]
 		}
-		for _, to := range []dotenv.Dialect{{}, shell()} {
-			text, err := Secrets{"PW": dsv.SecretOf(password), "Z": dsv.SecretOf([]byte("z"))}.EncodeEnv(to)
+		asEnv := func(all Secrets) ([]byte, error) { return all.EncodeEnv(dotenv.Dialect{}) }
+		for _, encode := range []func(Secrets) ([]byte, error){asEnv, Secrets.EncodeShellExport} {
+			text, err := encode(Secrets{"PW": dsv.SecretOf(password), "Z": dsv.SecretOf([]byte("z"))})
 			if err != nil || !strings.HasPrefix(string(text), "PW=") {
 				t.Fatalf("%q is exported as %q, %v", password, text, err)
 			}

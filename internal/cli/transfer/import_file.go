@@ -35,7 +35,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	}
 	format := secretfile.Format(in.Format)
 	if format == "" || format == secretfile.Env {
-		if lines, found := shellExport(text); found {
+		if lines, found := shellExport(name, text); found {
 			return in.readDialect(lines, "sh")
 		}
 	}
@@ -133,7 +133,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	values := file.PlainValues()
 	except := lists.FilterMap(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
 	m, faults := file.Mark(nil, in.Literal, except...)
-	if len(faults) > 0 && isExport(text, text, dotenv.Dialect{}) {
+	if len(faults) > 0 && isExportIn(text, dotenv.Dialect{}) {
 		file.AssumeExported()
 		m, faults = file.Mark(nil, in.Literal, except...)
 	}

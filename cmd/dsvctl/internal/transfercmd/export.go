@@ -29,6 +29,9 @@ type exportOptions struct {
 	chosen       transfer.Selection
 }
 
+// shellExport is the format for eval. It has a name of its own, since programs parse the lines of sh.
+const shellExport = "sh:export"
+
 // NewExport returns the command dsvctl secret export.
 func NewExport(a *cmdutil.App) *cobra.Command {
 	var o exportOptions
@@ -41,7 +44,7 @@ output, or YAML with -o yaml. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
 --format writes any format of dsvctl env render, whatever the file's name. The
-format sh ends with a line that exports all names, so that a shell can eval it.
+format sh:export is sh with a last line that exports all names, for eval.
 
 In an environment of a project, or with -n A,B, each secret comes from the last
 layer that has it.
@@ -97,7 +100,7 @@ An export is not a backup: it has no history and is not encrypted.`,
 		"as YAML that only dsvctl reads")
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also the namespaces below")
 	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
-	complete.Words(cmd, "format", append(dotenv.Dialects(), "env")...)
+	complete.Words(cmd, "format", append(dotenv.Dialects(), "env", shellExport)...)
 	secretio.SelectionFlags(cmd, &o.chosen)
 	o.AtFlag(cmd, "use the values as they were at this time")
 	o.ConsistencyFlag(cmd)
@@ -123,8 +126,11 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 		format = "smart"
 	}
 	dialect, err := dotenv.ParseDialect(format)
-	if err != nil {
-		return cmdutil.Usage("--format takes env or one of these formats: " + err.Error())
+	encode := func(all transfer.Secrets) ([]byte, error) { return all.EncodeEnv(dialect) }
+	if format == shellExport {
+		encode = transfer.Secrets.EncodeShellExport
+	} else if err != nil {
+		return cmdutil.Usage("--format takes env, " + shellExport + " or one of these formats: " + err.Error())
 	}
 	if o.recursive {
 		return cmdutil.Usage("a file of variables cannot hold sub-namespaces: leave out --recursive, or join namespaces with -n A,B")
@@ -134,7 +140,7 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 		return err
 	}
 	secretio.NoteOrigins(a, o.Origins)
-	text, err := all.EncodeEnv(dialect)
+	text, err := encode(all)
 	if err != nil {
 		return err
 	}
