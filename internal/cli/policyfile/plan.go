@@ -26,6 +26,17 @@ type Change struct {
 	Admits string `json:"-"`
 }
 
+// MayTakeAway reports whether somebody may lose a right by the change.
+func (c Change) MayTakeAway() bool {
+	addsOnlyRules := c.Type == auth.RoleType && len(c.Removed) == 0
+	return c.Action != Create && !addsOnlyRules
+}
+
+// OnlyTakesAway reports whether nobody can gain a right by the change, whatever else the cluster has.
+func (c Change) OnlyTakesAway() bool {
+	return c.Action == Delete || c.Action == Update && c.Type == auth.RoleType && len(c.Added) == 0
+}
+
 // Put returns the change that replaces last by item, or creates item if last is zero.
 // Of last, only the id and the revision get into the setting: an admin must not sign content that a node has supplied.
 func Put(item, last Item) (Change, error) {

@@ -6,14 +6,17 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
 )
@@ -60,30 +63,64 @@ It needs a token with the observe right and, without --dry-run, an admin token.`
 		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
 }
 
-// applyChanges signs and sends changes until one fails, and prints those that were made.
+// applyChanges signs and sends changes, and prints those that were made. After a failure, it tries at most those that
+// take rights away.
 func applyChanges(ctx context.Context, a *cmdutil.App, c *client.Client, changes ...policyfile.Change) error {
 	return signing.WithSigner(a, func(sign signing.Signer) error { return applySigned(ctx, a, c, sign, changes) })
 }
 
 func applySigned(ctx context.Context, a *cmdutil.App, c *client.Client, sign signing.Signer, changes []policyfile.Change) (err error) {
-	done := 0
+	var made, left []policyfile.Change
 	count := output.NoteFunc(a.Note).Counter("applied", len(changes))
+	isTried := func(policyfile.Change) bool { return true }
 	for _, change := range changes {
-		if err = applyChange(ctx, a, c, change, sign); err != nil {
-			break
+		if !isTried(change) {
+			left = append(left, change)
+			continue
 		}
-		done++
-		count(1)
+		failed := applyChange(ctx, a, c, change, sign)
+		if failed == nil {
+			made = append(made, change)
+			count(1)
+			continue
+		}
+		left = append(left, change)
+		err = cmp.Or(err, failed)
+		// Full disks must not keep a right in place, and no later change may grant what the plan's order has prevented.
+		switch {
+		case isRefusedAddition(change, failed):
+			isTried = policyfile.Change.MayTakeAway
+		case dsv.CodeOf(err) == dsv.CodeDiskFull, errors.Is(err, exit.Error(exit.Degraded)):
+			isTried = policyfile.Change.OnlyTakesAway
+		default:
+			isTried = func(policyfile.Change) bool { return false }
+		}
 	}
-	if done == 0 {
+	if len(changes) > 1 {
+		warnOfRemainingRights(a, left)
+	}
+	if len(made) == 0 {
 		return err
 	}
 	if err != nil {
-		a.Note("%d of %d changes were made: run this again for the rest", done, len(changes))
+		a.Note("%d of %d changes were made: run this again for the rest", len(made), len(changes))
 	}
-	warnOfOrdinaryBindings(ctx, a, changes[:done])
-	printErr := printChanges(a, changes[:done], false)
+	warnOfOrdinaryBindings(ctx, a, made)
+	printErr := printChanges(a, made, false)
 	return cmp.Or(err, printErr)
+}
+
+// isRefusedAddition reports whether full disks have refused a change that takes no right away.
+func isRefusedAddition(change policyfile.Change, failed error) bool {
+	isJudgedByNode := dsv.KindOf(failed) == dsv.KindDiskFull // A node that is full itself refuses any change, with another kind.
+	return dsv.CodeOf(failed) == dsv.CodeDiskFull && !change.OnlyTakesAway() && (isJudgedByNode || !change.MayTakeAway())
+}
+
+func warnOfRemainingRights(a *cmdutil.App, left []policyfile.Change) {
+	names := lists.FilterMap(left, func(c policyfile.Change) (string, bool) { return c.Ref.String(), c.MayTakeAway() })
+	if len(names) > 0 {
+		a.Note("WARNING: these may still grant what was to be taken away: %.500s", strings.Join(names, ", "))
+	}
 }
 
 func applyChange(ctx context.Context, a *cmdutil.App, c *client.Client, change policyfile.Change, sign signing.Signer) (err error) {

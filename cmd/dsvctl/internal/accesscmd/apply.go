@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
@@ -51,6 +52,8 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 	if err := confirmDeletions(ctx, q, observer, current, changes...); err != nil {
 		return err
 	}
+	// The changes may take from the token the right with which their result is checked, so the plan is checked first.
+	isPlanConfirmed := !dryRun && slices.ContainsFunc(changes, policyfile.Change.MayTakeAway) && signing.HasState(ctx, a, needs(file, changes))
 	if dryRun || len(changes) == 0 {
 		err = printChanges(a, changes, dryRun)
 	} else {
@@ -64,15 +67,26 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 	if err != nil || dryRun {
 		return err
 	}
+	if isPlanConfirmed {
+		if _, err := lookup.PolicyItems(ctx, observer); exit.OfKind[dsv.KindOf(err)] == exit.Denied {
+			a.Note("note: these changes have taken the right observe from this token, so the next run needs another")
+			return nil
+		}
+	}
 	// An earlier run may have left changes that are not active, and those are missing from this run's plan.
-	return signing.ConfirmState(ctx, a, func(ctx context.Context, node *client.Client) (bool, error) {
+	return signing.ConfirmState(ctx, a, needs(file, nil))
+}
+
+// needs returns the state of a node that needs just these changes to match a file.
+func needs(file *policyfile.File, changes []policyfile.Change) signing.State {
+	return func(ctx context.Context, node *client.Client) (bool, error) {
 		items, err := lookup.PolicyItems(ctx, node)
 		if err != nil {
 			return false, err
 		}
 		left, err := policyfile.Plan(file, items)
-		return len(left) == 0, err
-	})
+		return slices.EqualFunc(left, changes, func(x, y policyfile.Change) bool { return x.Action == y.Action && x.Ref == y.Ref }), err
+	}
 }
 
 // checkSigner refuses changes of which a prefix admin may make only some. The nodes would refuse the others, but not

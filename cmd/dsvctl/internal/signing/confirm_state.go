@@ -28,17 +28,9 @@ var errOtherState = errors.New("its tokens, roles, issuers or bindings are diffe
 // may have made the change, and ended before it was active. It needs the ordinary token, so call KeepOrdinaryToken
 // before the first use of that.
 func ConfirmState(ctx context.Context, a *cmdutil.App, wanted State) error {
-	observer := Observer(a)
-	observer.Settings.NoRetry = true
-	check := checkAtGateways
-	if a.Settings.BeforeGateway != nil {
-		check = func(ctx context.Context, observer *cmdutil.App, wanted State) ([]dsv.NodeID, error) {
-			return nil, checkAtMembers(ctx, a, observer, wanted)
-		}
-	}
 	deadline := time.Now().Add(cmp.Or(a.Settings.Timeout, client.DefaultTimeout))
 	for {
-		lagging, err := check(ctx, observer, wanted)
+		lagging, err := checkState(ctx, a, wanted)
 		switch {
 		case lagging == nil && err == nil:
 			return nil
@@ -53,6 +45,23 @@ func ConfirmState(ctx context.Context, a *cmdutil.App, wanted State) error {
 			return exit.Error(exit.Degraded)
 		}
 	}
+}
+
+// HasState reports whether the nodes confirm a state at once. It tries only briefly, so it holds up no urgent change.
+func HasState(ctx context.Context, a *cmdutil.App, wanted State) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	lagging, err := checkState(ctx, a, wanted)
+	return lagging == nil && err == nil
+}
+
+func checkState(ctx context.Context, a *cmdutil.App, wanted State) (lagging []dsv.NodeID, _ error) {
+	observer := Observer(a)
+	observer.Settings.NoRetry = true
+	if a.Settings.BeforeGateway != nil {
+		return nil, checkAtMembers(ctx, a, observer, wanted)
+	}
+	return checkAtGateways(ctx, observer, wanted)
 }
 
 // checkAtGateways succeeds if two addresses, or the only one, have the wanted state and report it as active. Otherwise
