@@ -1,16 +1,20 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // atNodes runs a command with an admin token at some nodes. Each is a function that returns the status and the body of
@@ -21,7 +25,11 @@ func atNodes(t *testing.T, line string, nodes ...func(*http.Request) (int, strin
 	for _, node := range nodes {
 		getenv := nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
 			status, body := node(r)
-			w.Header().Set("DSV-Code", "any")
+			code := dsv.Code("any")
+			if status == http.StatusInsufficientStorage {
+				code = dsv.CodeDiskFull
+			}
+			w.Header().Set("DSV-Code", string(code))
 			w.WriteHeader(status)
 			fmt.Fprint(w, body)
 		})
@@ -84,6 +92,52 @@ func TestARevocationSaysThatItStopsReads(t *testing.T) {
 		return http.StatusOK, `{"missing":["n1","n2"],"k":2,"full":["n1","n2"],"stops_reads":true}`
 	}
 	if printed, code := atNodes(t, "token revoke 0123456789abcdef", node); code != exit.Degraded || strings.Count(printed, "reads will fail") != 1 {
+		t.Errorf("exit code %d: %s", code, printed)
+	}
+}
+
+func TestAClockJumpIsNoConflict(t *testing.T) {
+	getenv := nodeThatDoes(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("DSV-Code", string(dsv.CodeLogClockAhead))
+		w.WriteHeader(http.StatusUnprocessableEntity)
+		fmt.Fprintf(w, `{"code":%q}`, dsv.CodeLogClockAhead)
+	})
+	if printed, code := runInProcess(t, getenv, "secret generate app:K"); code != exit.Unavailable {
+		t.Errorf("exit code %d: %s", code, printed)
+	}
+}
+
+func TestFullDisksKeepNoRemovalFromTheLog(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	const roles = "roles:\n  added: {rules: [{prefix: a, verbs: read}]}\n  narrowed: {rules: [{prefix: a, verbs: read}]}\n"
+	if err := os.WriteFile(file, []byte(roles), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	names := []string{"narrowed", "old", "older"}
+	idOf := func(name string) string { return auth.IDPrefix(name) + "00000000" }
+	listed := lists.Map(names, func(name string) string {
+		return fmt.Sprintf(`{"id":%q,"name":%q,"revision":1,"rules":[{"prefix":"a","verbs":["read","list"]}]}`, idOf(name), name)
+	})
+	policy := `{"roles":[` + strings.Join(listed, ",") + "]}"
+	var accepted sync.Map
+	node := func(r *http.Request) (int, string) {
+		var s dsv.Setting
+		if r.Method == http.MethodGet || json.NewDecoder(r.Body).Decode(&s) != nil {
+			return http.StatusOK, policy
+		}
+		if s.Revision == 1 {
+			return http.StatusInsufficientStorage, `{"code":"disk_full"}`
+		}
+		accepted.Store(s.ID, true)
+		return http.StatusOK, `{"missing":["n1","n2"],"k":2,"full":["n1","n2"],"stops_reads":true}`
+	}
+	printed, code := atNodes(t, "access apply "+file, node)
+	for _, name := range names {
+		if _, isSent := accepted.Load(idOf(name)); !isSent {
+			t.Errorf("the change of the role %s was not sent", name)
+		}
+	}
+	if code == exit.OK || !strings.Contains(printed, "may still grant") {
 		t.Errorf("exit code %d: %s", code, printed)
 	}
 }

@@ -54,6 +54,8 @@ func (a *App) Report(ctx context.Context, err error) int {
 		code = exit.Interrupted
 	case e.Code == client.CodeUnreachable:
 		code = exit.Server
+	case e.Code == dsv.CodeLogClockAhead: // Scripts take a conflict to mean that the secret is there already.
+		code = exit.Unavailable
 	}
 	if cmp.Or(a.Settings.Output, a.Flags.Output) == "json" {
 		reportJSON(a, e, code)
