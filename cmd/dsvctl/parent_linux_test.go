@@ -150,6 +150,13 @@ func TestTheParentIsSuspendedWhenItsProgramSuspendsItself(t *testing.T) {
 	pty.ReadUntil(t, control, "resumed")
 }
 
+func TestTheParentIsSuspendedWithAShell(t *testing.T) {
+	control := asJob(t, `exec bash --norc --noediting -i -c 'suspend; read -r answer </dev/tty; echo "heard $answer"'`+"\n")
+	pty.ReadUntil(t, control, "Stopped")
+	press(t, control, "fg\nyes\n")
+	pty.ReadUntil(t, control, "heard yes")
+}
+
 func TestProcess1ReapsOrphans(t *testing.T) {
 	need.Root(t)
 	// A zombie still takes signal 0, so the loop ends only when the orphan is reaped.

@@ -68,6 +68,7 @@ func (s *Supervisor) monitor(program *child) (ending []int, restart bool) {
 	var kill, resume <-chan time.Time // kill ends a restart's grace period, and resume the pause after a signal.
 	suspending := false               // SIGTSTP has arrived, and the program decides whether to stop.
 	var stoppedItself <-chan time.Time
+	hadTerminal := false // The program has stopped while a process group of its own was in the foreground.
 	for changes := s.Changes; program.exit == nil; {
 		select {
 		case sig := <-s.signals:
@@ -82,6 +83,10 @@ func (s *Supervisor) monitor(program *child) (ending []int, restart bool) {
 			case sig == unix.SIGCONT:
 				suspending = false
 				program.stoppedBy = 0
+				if hadTerminal && s.tty.isForeground() {
+					s.tty.setForeground(program.pid())
+					hadTerminal = false
+				}
 			}
 			if !s.tty.sentToGroup(sig) || !program.sharesOurGroup() {
 				program.signal(sig)
@@ -102,6 +107,10 @@ func (s *Supervisor) monitor(program *child) (ending []int, restart bool) {
 			program.poll()
 			if program.stoppedBy == unix.SIGTSTP {
 				stoppedItself = time.After(signalDelay)
+			}
+			if program.stoppedBy != 0 && program.exit == nil && s.tty.foreground() == program.pid() { // A shell's suspend does that.
+				suspending = true
+				hadTerminal = true
 			}
 		case <-stoppedItself: // A program that reads raw keys, such as Node's REPL, answers Ctrl-Z so.
 			suspending = suspending || program.stoppedBy == unix.SIGTSTP && len(s.signals) == 0 && s.tty.isForeground()

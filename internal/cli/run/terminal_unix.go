@@ -41,6 +41,10 @@ func (t *sharedTerminal) foreground() int {
 
 func (t *sharedTerminal) isForeground() bool { return t.foreground() == unix.Getpgrp() }
 
+func (t *sharedTerminal) setForeground(group int) {
+	withoutSIGTTOU(func() { _ = unix.IoctlSetPointerInt(int(t.tty.Fd()), unix.TIOCSPGRP, group) })
+}
+
 // hasHungUp reports whether there was a terminal, and it is gone.
 func (t *sharedTerminal) hasHungUp() bool {
 	_, err := unix.IoctlGetInt(int(t.tty.Fd()), unix.TIOCGPGRP)
@@ -52,7 +56,7 @@ func (t *sharedTerminal) hasHungUp() bool {
 func (t *sharedTerminal) reclaim(ended []int) {
 	group := t.foreground()
 	if group > 0 && (slices.Contains(ended, group) || unix.Kill(-group, 0) == unix.ESRCH) {
-		withoutSIGTTOU(func() { _ = unix.IoctlSetPointerInt(int(t.tty.Fd()), unix.TIOCSPGRP, unix.Getpgrp()) })
+		t.setForeground(unix.Getpgrp())
 	}
 	if t.mode != nil && t.isForeground() {
 		_ = term.Restore(int(t.tty.Fd()), t.mode)
