@@ -2,6 +2,10 @@ package cmdutil
 
 import (
 	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/url"
 	"os"
 
 	"github.com/dsvault/dsv"
@@ -89,7 +93,20 @@ func (a *App) WorkloadJWT() client.JWTSource {
 	}
 	source := find(a.Getenv, a.Settings.Login.Audience)
 	if agent := a.Getenv("SPIFFE_ENDPOINT_SOCKET"); source == nil && agent != "" {
-		return spiffe.JWT(agent, a.Settings.Login.Audience)
+		return a.agentJWT(agent)
 	}
 	return source
+}
+
+// agentJWT returns the JWTs of a SPIFFE agent. It says why it waits for one whose socket is missing.
+func (a *App) agentJWT(address string) client.JWTSource {
+	source := spiffe.JWT(address, a.Settings.Login.Audience)
+	return func(ctx context.Context) (dsv.Secret, error) {
+		if socket, err := url.Parse(address); err == nil && socket.Scheme == "unix" {
+			if _, err := os.Stat(socket.Path); errors.Is(err, fs.ErrNotExist) {
+				a.Note("waiting for the SPIFFE agent, whose socket %s does not exist yet", socket.Path)
+			}
+		}
+		return source(ctx)
+	}
 }
