@@ -20,12 +20,12 @@ func ValidateRow(row *metapb.Row, configs []*metapb.Config, newLog int) error {
 	if strings.HasPrefix(key, configsPrefix) {
 		c := new(metapb.Config)
 		if proto.Unmarshal(value, c) != nil || !meta.HasConfig(configs, c.GetDocument()) {
-			return errors.New("it has a CONFIG that never counted")
+			return errors.New("it has a configuration that the cluster never accepted")
 		}
 	}
 	if key == offsetKey {
 		if len(value) != offsetRowSize || binary.BigEndian.Uint64(value)/dsv.LogPlaces >= uint64(newLog) {
-			return errors.New("it names a place in a later log, so nodes would skip records there")
+			return errors.New("it names an offset in a later log, so nodes would skip records there")
 		}
 	}
 	if k, id := kindOf(row.GetKey()); k != nil {

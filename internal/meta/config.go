@@ -178,7 +178,7 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 // TooOld returns the error that names the version of DSV which understands c.
 func (c Config) TooOld() error {
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: ErrTooOld,
-		Detail: fmt.Sprintf("the log goes on with records of level %d, which only %s and later versions understand", c.Level, c.Software)}
+		Detail: fmt.Sprintf("the log continues at format level %d, which only %s and later versions understand", c.Level, c.Software)}
 }
 
 // valid reports whether a CONFIG is well-formed.
@@ -249,7 +249,7 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 	c.Addresses = lists.Map(doc.GetAddresses(), func(a *metapb.Address) Address { return Address{dsv.NodeID(a.Member), a.Peer, a.Gossip, a.Api} })
 	for _, p := range doc.GetStarts() {
 		if len(p.GetSum()) != sha256.Size || p.GetOffset() < 1 {
-			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)
+			return c, fmt.Errorf("%w: a start position is malformed", ErrRecord)
 		}
 		c.Starts = append(c.Starts, LogStart{p.GetOffset(), [sha256.Size]byte(p.GetSum())})
 	}
@@ -269,18 +269,18 @@ func ValidateRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, curre
 	case bytes.Equal(r.GetKey(), configKey(p)):
 		row := new(metapb.ConfigRow)
 		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != current.ClusterID || !HasConfig(configs, row.GetDocument()) {
-			return errors.New("it has a CONFIG that never counted")
+			return errors.New("it has a configuration that the cluster never accepted")
 		}
 		if n := len(row.GetCompromisedBefore()); n != 0 && n != current.Q.N {
-			return errors.New("its marks of thefts are not one for each holder")
+			return errors.New("its record of compromised nodes does not have one entry for each holder")
 		}
 		if c, _ := configOf(row.GetDocument(), current); c.Generation != current.Generation { // see applyConfig: the partition would accept no later CONFIG
-			return fmt.Errorf("it is of log %d, and another node reports log %d: stop that node if it may be compromised, "+
+			return fmt.Errorf("it belongs to log %d, but another node reports log %d: stop that node if it may be compromised, "+
 				"otherwise stop those that still follow the older log", c.Generation, current.Generation)
 		}
 	case bytes.Equal(r.GetKey(), headKey(p)):
 		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetHoldersOffset())/dsv.LogPlaces >= int64(newLog) {
-			return errors.New("it names a place in a later log, so nodes would skip records there")
+			return errors.New("it names an offset in a later log, so nodes would skip records there")
 		}
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):
 		if row := new(metapb.VersionRow); proto.Unmarshal(r.GetValue(), row) != nil || !bytes.HasPrefix(row.GetShareSet(), Prefix(p)[1:]) {

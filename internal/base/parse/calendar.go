@@ -10,7 +10,7 @@ import (
 var (
 	errOrder   = errors.New("must begin with the year, as in 2026-12-15: countries differ in the order of day and month")
 	errNoSuch  = errors.New("must be a date and a time of day that exist")
-	errWeekday = errors.New("must not name another weekday than that of its date")
+	errWeekday = errors.New("must name the weekday on which its date falls")
 	errZone    = errors.New("must name its zone as UTC or as an offset such as +01:00: that abbreviation is unknown or has several meanings")
 )
 

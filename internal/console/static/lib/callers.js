@@ -1,4 +1,4 @@
-// Reads the name of a caller, so that a pasted token reaches neither an address nor a node.
+// Reads the name of a caller, and keeps a pasted token out of URLs and requests.
 
 /** Returns a name as it is, and "token:ID" for the id or the text of a token. @param {string} text */
 export function readCaller(text) {

@@ -66,7 +66,7 @@ const MISSPELT =
 /** What a shell reads differently in a value without quotes. */
 const SHELL_SYNTAX = {
   backtick: /`/,
-  backslash: /\\(\W|n|$)|^(?![A-Za-z]:\\).*\\/, // Only a path of Windows is clear, unless it has sops's \n.
+  backslash: /\\(\W|n|$)|^(?![A-Za-z]:\\).*\\/, // Only a Windows path without sops's \n is unambiguous.
   semicolon: /^[^;]*;$|[;&][ \t]*export[ \t]/,
   quote: /^[^ \t"'[{][^ \t"']*("[^"]*"|'[^']*')/,
   "~": /(^|:)~[\w.+-]*([/:]|$)/,
@@ -174,7 +174,7 @@ function unquoted(source, exported) {
   const value = padded.trim();
   const padding = padded.replace(value, "");
   if (/[^ \t]/.test(padding) || /^\x85|\x85$/.test(value)) throw ambiguous("special space");
-  if (/^['"]/.test(value)) throw new Error("has a quote that is not closed, or text after it.");
+  if (/^['"]/.test(value)) throw new Error("has an unclosed quote, or text after the closing quote.");
   if (/^=+$/.test(value)) throw new Error(KEY_WITHOUT_QUOTES);
   if (/[ \t][A-Z][A-Z0-9_]*=/.test(padded)) throw ambiguous("second assignment");
   for (const [what, pattern] of Object.entries(SHELL_SYNTAX)) {

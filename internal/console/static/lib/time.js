@@ -46,7 +46,7 @@ function termsOf(text) {
   while (text) {
     const [whole = "", amount = "1", name = ""] = TERM.exec(text) ?? [];
     const unit = unitOf(name);
-    if (name === "M") refuse("must not have the unit M: write m for minutes or mo for months.");
+    if (name === "M") refuse("must not use the unit M. Write m for minutes or mo for months.");
     text = text.slice(whole.length);
     if (!unit || (!text && !whole.endsWith(name))) return null;
     terms.push({ amount, unit });
@@ -158,7 +158,7 @@ function dayOf(c, today, direction) {
   const onWrongSide = !c.year && Math.sign(inYear(year).getTime() - today.getTime()) === -direction;
   const date = inYear(onWrongSide ? year + direction : year);
   if (date.getUTCMonth() !== month || date.getUTCDate() !== Number(c.day)) refuse(NO_SUCH);
-  if (c.weekday && date.getUTCDay() !== weekday) refuse("must not name another weekday than that of its date.");
+  if (c.weekday && date.getUTCDay() !== weekday) refuse("must name the weekday on which its date falls.");
   return date;
 }
 
