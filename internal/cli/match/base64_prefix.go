@@ -58,6 +58,10 @@ func (run *base64Run) skipPrefix(r *reader) bool {
 
 // notePrefixes records by which rules the run would go on elsewhere than behind a margin.
 func (run *base64Run) notePrefixes(r *reader) {
+	hasPrefix := len(bytes.TrimRight(run.prefix(r.text), marginBytes)) > 0
+	if !hasPrefix || !run.looksEncoded(r.text) && !endsInHex(r.text[:run.end]) {
+		return
+	}
 	for rule := atLineEnd; rule < prefixRules; rule++ {
 		if !run.mayHavePrefix[rule] {
 			next, cut := run.behindPrefix(r, rule)
@@ -81,14 +85,19 @@ func (run *base64Run) behindPrefix(r *reader, rule prefixRule) (next int, cut bo
 	cut = cut && !run.as.joinsUnfinished
 	at := base64text.LastWord(line)
 	if rule == inColumn {
-		first := run.startOf(run.count - run.line)
-		before := r.text[max(0, first-maxGap):first]
-		at = base64text.FirstDigit(line, len(before)-bytes.LastIndexByte(before, '\n')-1)
+		at = base64text.FirstDigit(line, len(run.prefix(r.text)))
 	}
 	if cut || at < 0 || start+at-run.end > maxLogLine {
 		return 0, cut
 	}
 	return start + at, false
+}
+
+// prefix returns what stands before the run's last word in its line.
+func (run *base64Run) prefix(text []byte) []byte {
+	first := run.startOf(run.count - run.line)
+	before := text[max(0, first-maxGap):first]
+	return before[bytes.LastIndexByte(before, '\n')+1:]
 }
 
 // lineAt returns the rest of the line at a position, up to maxLogLine bytes. cut says that more text could lengthen it.
