@@ -62,6 +62,9 @@ func (l *layer) searchRun() {
 		l.noteLastSextet(evidence)
 	}
 	l.searchHex(run, isOpen, evidence)
+	if run.as.prefix != noPrefix && !run.joinsBase64 {
+		return
+	}
 	run.pack(l.text)
 	for shift := 0; shift < 8; shift += 2 {
 		decoded := run.decode(shift)

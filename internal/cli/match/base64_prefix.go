@@ -50,6 +50,7 @@ func (run *base64Run) skipPrefix(r *reader) bool {
 	if next == 0 {
 		return false
 	}
+	run.joinsBase64 = run.joinsBase64 || run.looksEncoded(r.text)
 	run.gap = next - run.end
 	run.end = next
 	run.cut = cut

@@ -20,6 +20,7 @@ type base64Run struct {
 
 	mayHavePrefix [prefixRules]bool // by which rules it could go on in the next line of a log
 	prefixedEnd   int               // where its last word ends that such a rule has led to
+	joinsBase64   bool              // such a rule has continued a line that looks like base64, and not only hashes
 
 	packed, decoded []byte
 }
