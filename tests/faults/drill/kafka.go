@@ -62,9 +62,11 @@ func (d *drill) program(flags ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		for p, value := range d.ledger.Values() {
 			args := append([]string{"run", "-n", p.NS.String(), "--only", p.Key.String()}, flags...)
-			out, err := d.c.Ctl(ctx, append(args, "--", "printenv", p.Key.String())...).CombinedOutput()
-			if err != nil || string(out) != value+"\n" {
-				return fmt.Errorf("dsvctl run: %w: %s", err, out)
+			var notes strings.Builder // A local read warns here that its node lags.
+			cmd := d.c.Ctl(ctx, append(args, "--", "printenv", p.Key.String())...)
+			cmd.Stderr = &notes
+			if out, err := cmd.Output(); err != nil || string(out) != value+"\n" {
+				return fmt.Errorf("dsvctl run printed %q, and ended with %v: %s", out, err, &notes)
 			}
 			return nil
 		}
