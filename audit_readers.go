@@ -24,7 +24,7 @@ type AuditVerdict string
 const (
 	AuditNobodyBehind   AuditVerdict = "nobody_behind"
 	AuditSomebodyBehind AuditVerdict = "somebody_behind"
-	AuditUndecided      AuditVerdict = "undecided" // nobody is known to be behind, but the audit log cannot rule it out
+	AuditUndecided      AuditVerdict = "undecided" // nobody is known to be behind, but reads may be missing
 )
 
 // AuditReaders sorts the readers of some secrets by their last reads. Each list is sorted by secret, caller and replica.
@@ -35,11 +35,9 @@ type AuditReaders struct {
 	Behind []AuditReader `json:"behind"`
 	// Current are those whose last read was of the current version.
 	Current []AuditReader `json:"current"`
-	// Ended are replicas that would be Behind, but whose logins have run out. Most of them no longer exist, but one that
-	// logs in only at its start may still run, so they leave the verdict undecided.
+	// Ended are replicas that would be Behind, but whose logins have run out. Most of them no longer exist, so they do not
+	// count. They are left out if there are too many.
 	Ended []AuditReader `json:"ended"`
-	// EndedOmitted means that there are too many such replicas to list them.
-	EndedOmitted bool `json:"ended_omitted,omitempty"`
 	// Uncertain are the reads that were only counted, and the replicas that would be Ended if no login were missing from
 	// the audit log.
 	Uncertain []AuditReader `json:"uncertain"`

@@ -66,7 +66,6 @@ func (q *Query) Readers(ctx context.Context, f dsv.AuditFilter, present Present)
 		hasReplicas[u.Caller] = hasReplicas[u.Caller] || u.Replica != ""
 	}
 	answer := readers.Question{AuditFilter: f, IsReused: present.IsReused}.Answer(found)
-	answer.EndedOmitted = leavesOutEnded
 
 	for i, r := range answer.Current {
 		hasLapsed := r.Replica != "" && !isLoggedIn(r, present.LoginTTL(r.Caller, r.CallerName), recent) && recent().areComplete

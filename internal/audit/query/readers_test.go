@@ -111,7 +111,7 @@ func TestAReplicaCountsWhileItLogsIn(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.wantVerdict("one has logged in again", "somebody_behind [web/b] [web/ web/c] []")
 		time.Sleep(loginTTL)
-		c.wantVerdict("all logins have run out", "undecided [] [web/ web/b web/c] []")
+		c.wantVerdict("all logins have run out", "nobody_behind [] [web/ web/b web/c] []")
 		c.takeDown("n4")
 		c.wantVerdict("logins may be missing", "undecided [] [] [web/ web/b web/c]")
 	})
@@ -125,10 +125,10 @@ func TestALapsedReplicaCountsUntilItMayHaveRestarted(t *testing.T) {
 		c.readVersion(service, 2)
 		c.wantVerdict("only another caller has the new value", "somebody_behind [web/a] [] []")
 		time.Sleep(loginTTL)
-		c.wantVerdict("not for ever", "undecided [] [web/a] []")
+		c.wantVerdict("not for ever", "nobody_behind [] [web/a] []")
 		c.changedAt = time.Now()
 		c.readVersion(pod("b"), 2)
-		c.wantVerdict("another replica has taken its place", "undecided [] [web/a] []")
+		c.wantVerdict("another replica has taken its place", "nobody_behind [] [web/a] []")
 	})
 }
 
@@ -169,8 +169,5 @@ func TestTooManyEndedReplicasAreLeftOut(t *testing.T) {
 		c.record("n2", audit.Entry{Operation: dsv.AuditLogin, Caller: pod("7")})
 		c.readVersion(pod("new"), 1)
 		c.wantVerdict("two still log in", "somebody_behind [web/7 web/new] [] []")
-		c.readVersion(pod("7"), 2)
-		c.readVersion(pod("new"), 2)
-		c.wantVerdict("the others may still run", "undecided [] [] []")
 	})
 }

@@ -125,7 +125,7 @@ func Judge(answer dsv.AuditReaders) dsv.AuditReaders {
 	switch {
 	case len(answer.Behind) > 0:
 		answer.Verdict = dsv.AuditSomebodyBehind
-	case MayLackReads(answer), HasEnded(answer):
+	case MayLackReads(answer):
 		answer.Verdict = dsv.AuditUndecided
 	default:
 		answer.Verdict = dsv.AuditNobodyBehind
@@ -142,9 +142,6 @@ func Lists(answer *dsv.AuditReaders) []*[]dsv.AuditReader {
 func MayLackReads(answer dsv.AuditReaders) bool {
 	return !AreComplete(answer.AuditCoverage) || answer.Partial || answer.NoSecret || len(answer.Uncertain) > 0
 }
-
-// HasEnded reports whether replicas with an old value are silent. Nothing in the audit log shows whether they still run.
-func HasEnded(answer dsv.AuditReaders) bool { return len(answer.Ended) > 0 || answer.EndedOmitted }
 
 // AreComplete reports whether an answer has every read of a value. It also handles the answer of an earlier release,
 // which lists no gaps.

@@ -31,7 +31,7 @@ func EndedWarning(ended []dsv.AuditReader) string {
 		return ""
 	}
 	newestFirst := slices.SortedStableFunc(slices.Values(ended), func(a, b dsv.AuditReader) int { return b.Last.Compare(a.Last.Time) })
-	return "replicas whose logins have expired have the old value if they still run: " + Names(newestFirst)
+	return "replicas whose logins have expired are not counted, but any that is still running has the old value: " + Names(newestFirst)
 }
 
 // SharedWarning returns a warning about those of the readers whose replicas cannot be told apart, or "" if there are none.

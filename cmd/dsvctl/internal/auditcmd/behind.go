@@ -36,10 +36,9 @@ const withoutLimit = "forever"
 
 // behindOptions are the flags of dsvctl audit readers --behind.
 type behindOptions struct {
-	enabled       bool
-	except        []string
-	ignoreExpired bool
-	wait          string
+	enabled bool
+	except  []string
+	wait    string
 
 	layersErr        error // why the readers of lower layers are unknown
 	hasPartialRights bool
@@ -48,7 +47,6 @@ type behindOptions struct {
 func (o *behindOptions) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.enabled, "behind", false, "list only callers whose last read was of a version that is no longer current")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, "with --behind, leave out these callers, replicas or NS:KEY; * matches any text")
-	cmd.Flags().BoolVar(&o.ignoreExpired, "ignore-expired", false, "with --behind, assume that replicas whose logins have expired are gone")
 	cmd.Flags().StringVar(&o.wait, "wait", "", "with --behind, wait until nobody is behind, but at most for this `time`")
 	cmd.Flags().Lookup("wait").NoOptDefVal = withoutLimit
 }
@@ -69,7 +67,7 @@ func (o *behindOptions) takeTime(list []string) []string {
 // check refuses flags that are malformed or do not go together, and puts those of --except into the form of records.
 func (o *behindOptions) check(cmd *cobra.Command) (err error) {
 	if !o.enabled {
-		return cmdutil.RefuseFlags(cmd, "goes with --behind", "except", "ignore-expired", "wait")
+		return cmdutil.RefuseFlags(cmd, "goes with --behind", "except", "wait")
 	}
 	for i, pattern := range o.except {
 		if o.except[i], err = auditCaller(pattern); err != nil {
@@ -188,7 +186,7 @@ func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Clien
 	o.hasPartialRights = answer.Partial
 	answer.Partial = answer.Partial || err != nil
 	o.leaveOut(&answer, f.Since)
-	return o.judge(answer), nil
+	return readers.Judge(answer), nil
 }
 
 // leaveOut removes the readers of --except, and those who have not read since a time.
@@ -198,15 +196,6 @@ func (o *behindOptions) leaveOut(answer *dsv.AuditReaders, since time.Time) {
 			return r.Last.Before(since) || o.isExcepted(r) // Nodes round the time down to its minute.
 		})
 	}
-}
-
-// judge sets the verdict. Replicas that it ignores stay in the answer.
-func (o *behindOptions) judge(answer dsv.AuditReaders) dsv.AuditReaders {
-	answer = readers.Judge(answer)
-	if o.ignoreExpired && answer.Verdict == dsv.AuditUndecided && !readers.MayLackReads(answer) {
-		answer.Verdict = dsv.AuditNobodyBehind
-	}
-	return answer
 }
 
 func (o *behindOptions) isExcepted(r dsv.AuditReader) bool {
@@ -281,17 +270,13 @@ func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f
 		return exit.Error(exit.Conflict)
 	case dsv.AuditUndecided:
 		a.Note("nobody is known to be behind, but the audit log cannot rule it out")
-		if readers.HasEnded(answer) && !o.ignoreExpired {
-			a.Note("a replica that logs in only at its start may still run after its login has expired: check that the old ones are gone, " +
-				"and give --ignore-expired")
-		}
-		if readers.MayLackReads(answer) && !answer.Partial && len(answer.Silent) == 0 {
+		if !answer.Partial && len(answer.Silent) == 0 {
 			a.Note("to get a verdict, restart the programs that are older than the times above, and give --since a time after those")
 		}
 		return exit.Error(exit.Degraded)
 	}
-	if readers.HasEnded(answer) {
-		a.Note("nobody is behind, if the replicas with expired logins are gone")
+	if len(answer.Ended) > 0 {
+		a.Note("nobody is behind, unless one of those replicas still runs: check that they are gone, since a program may log in only at its start")
 	} else {
 		a.Note("nobody is behind")
 	}

@@ -58,7 +58,6 @@ func (s layerSearch) addKnown(ctx context.Context) error {
 			}
 			if !below.NoSecret {
 				s.answer.Partial = s.answer.Partial || below.Partial
-				s.answer.EndedOmitted = s.answer.EndedOmitted || below.EndedOmitted
 				s.answer.AuditCoverage = joinCoverage(s.answer.AuditCoverage, below.AuditCoverage)
 			}
 		}
@@ -76,7 +75,6 @@ func (s layerSearch) addInferred(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.answer.EndedOmitted = s.answer.EndedOmitted || all.EndedOmitted
 	uppers, err := s.selectedNamespaces(ctx)
 	if err != nil {
 		return err

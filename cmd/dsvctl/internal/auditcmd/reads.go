@@ -38,7 +38,7 @@ names. NS: stands for all secrets in and below a namespace.
 
 Before you revoke an old key, --behind lists the callers and replicas whose last
 read was of a version that is no longer current. The exit code is then 0 if
-there is none, 5 if there is one, and 6 if the audit log cannot tell.
+there is none, 5 if there is one, and 6 if reads may be missing.
 
 Without --behind, it is 6 if the audit log has a gap in the time of the answer.`,
 		Example: `  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d

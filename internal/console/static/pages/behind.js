@@ -18,7 +18,8 @@ export async function readersBehind({ namespace, key }, signal) {
   const shared = current.filter((reader) => reader.shared);
   const name = (namespace.startsWith("-") ? "-- " : "") + shellWord(`${namespace}:${key}`);
   return [
-    verdict === "nobody_behind" && notice("good", "Nobody is behind."),
+    verdict === "nobody_behind" &&
+      notice("good", ended.length > 0 ? "No active caller is using an old version." : "Nobody is behind."),
     verdict === "undecided" &&
       notice("warn", "No caller is known to use an old version, but the audit log cannot rule it out."),
     behind.length > 0 && [
@@ -28,7 +29,9 @@ export async function readersBehind({ namespace, key }, signal) {
     !answer.reads_complete && coverageNotice(answer),
     uncertain.length > 0 && notice("warn", `Some reads or logins are not on record for ${names(uncertain)}.`),
     ended.length > 0 &&
-      muted(`Replicas whose logins have expired have the old value if they still run: ${names(ended)}.`),
+      muted(
+        `Replicas whose logins have expired are not counted, but any that is still running has the old value: ${names(ended)}.`,
+      ),
     shared.length > 0 &&
       muted(
         `Replicas cannot be told apart for ${names(shared)}. `,
