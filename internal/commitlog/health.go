@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"maps"
 	"math"
 	"net"
@@ -54,8 +55,10 @@ type health struct {
 	checkRequests chan struct{}          // wakes watchTopics; it buffers one request
 }
 
-// leadership is the broker that leads a partition, -1 if none is known, and since
-// when.
+// noLeader stands for the leader of a partition that has none, as in Kafka's metadata. It never responds.
+const noLeader = -1
+
+// leadership is the broker that leads a partition, or noLeader, and since when.
 type leadership struct {
 	broker int32
 	since  time.Time
@@ -169,15 +172,50 @@ func (l *Log) probe() {
 }
 
 // refreshLeaders copies what the client library knows about leaders. The library knows none for a topic that it neither
-// reads nor writes, and then those that Connect found stay.
+// reads nor writes, and then those that Connect or lookUpLeaders found stay.
 func (l *Log) refreshLeaders() {
 	for _, p := range l.cfg.all() {
-		topic, part, _ := l.cfg.topic(p)
-		if broker, epoch, _ := l.cl.PartitionLeader(topic, part); epoch >= 0 || broker >= 0 {
+		if broker, tracked := l.trackedLeader(p); tracked {
 			l.health.setLeader(p, broker)
 		}
+		topic, _, _ := l.cfg.topic(p)
 		if _, _, err := l.cl.PartitionLeader(topic, math.MaxInt32); err != nil { // asks about the topic, because no partition has this number
 			l.health.requestCheck()
+		}
+	}
+}
+
+// trackedLeader returns the leader of p as the client library knows it, and whether the library tracks p at all.
+func (l *Log) trackedLeader(p dsv.Partition) (broker int32, tracked bool) {
+	topic, part, _ := l.cfg.topic(p)
+	broker, epoch, err := l.cl.PartitionLeader(topic, part)
+	return currentLeader(broker, err), broker >= 0 || epoch >= 0
+}
+
+// currentLeader returns noLeader if err says that a partition has none. Its former leader may well respond, because a
+// broker that is back from a crash leads nothing until it is in sync again.
+func currentLeader(broker int32, err error) int32 {
+	if errors.Is(err, kerr.LeaderNotAvailable) {
+		return noLeader
+	}
+	return broker
+}
+
+// lookUpLeaders asks Kafka for the leaders of partitions that are not being read yet. Nothing else would notice that
+// these have changed.
+func (l *Log) lookUpLeaders(unread iter.Seq[dsv.Partition]) {
+	l.cl.ForceMetadataRefresh()
+	ctx, cancel := context.WithTimeout(l.lifetime, requestTimeout)
+	defer cancel()
+	metadata, err := l.adm.Metadata(ctx, l.cfg.Topics()...)
+	if err != nil {
+		return
+	}
+	for p := range unread {
+		topic, part, _ := l.cfg.topic(p)
+		found, listed := metadata.Topics[topic].Partitions[part]
+		if _, tracked := l.trackedLeader(p); listed && !tracked {
+			l.health.setLeader(p, currentLeader(found.Leader, found.Err))
 		}
 	}
 }
@@ -300,7 +338,7 @@ func (l *Log) GoneTopics() string {
 	return *cmp.Or(l.health.gone.Load(), new(""))
 }
 
-// Unresponsive reports whether the leader of p has responded to no request for a second, Kafka refuses this process, or
+// Unresponsive reports whether p has had no leader or no response from it for a second, Kafka refuses this process, or
 // there are GoneTopics. It turns false by itself within a second of the first response. The second counts from Connect,
 // from a change of leader, and from the end of a pause of this process. Before Connect every partition is unresponsive,
 // and so is one that is Suspended.

@@ -179,6 +179,47 @@ func testBrokerRestart(t *testing.T) {
 	}
 }
 
+// After a power cut, a broker may respond although it no longer leads anything. A node that took it for the leader
+// would wait for records forever, and not serve what it can without the log.
+func TestAPartitionWithoutALeaderIsUnresponsive(t *testing.T) {
+	var all []int32
+	for p := range int32(partitions) {
+		all = append(all, p)
+	}
+	for name, leaderless := range map[string][]int32{"all": all, "one": {1}} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, w *world, reading *node, network *memnet.Net) {
+				network.DelayBoth("n", brokers, 5*time.Millisecond) // The client repeats a refused fetch at once.
+				reading.append(1, "before")
+				reading.waitCount(1, 1)
+				starting := w.open()
+				end := faults.RemoveLeaders(w.broker, leaderless...)
+				starting.read(nil)
+				nodes := map[string]*node{"reading": reading, "starting": starting}
+
+				time.Sleep(5 * time.Second)
+				for state, n := range nodes {
+					if !n.Unresponsive(1) || n.Outage().Cause != commitlog.NoLeader {
+						t.Errorf("a node that is %s: unresponsive %v, outage %+v", state, n.Unresponsive(1), n.Outage())
+					}
+					if got, want := n.Unresponsive(0), slices.Contains(leaderless, 0); got != want {
+						t.Errorf("a node that is %s: partition 0 is unresponsive %v", state, got)
+					}
+				}
+
+				end()
+				for _, n := range nodes {
+					eventually(t, "the log is up", 2*time.Second, func() bool { return !n.Down() })
+				}
+				starting.append(1, "after")
+				for _, n := range nodes {
+					n.waitCount(1, 2)
+				}
+			})
+		})
+	}
+}
+
 // Acknowledgements that get lost after the append lead to copies, but no record is lost or overtaken.
 func TestProduceErrors(t *testing.T) {
 	t.Parallel()

@@ -46,7 +46,7 @@ func (l *Log) Outage() Outage {
 		return Outage{Cause: LoginRefused}
 	case h.refused.Load() || h.gone.Load() != nil:
 		return Outage{Cause: TopicsRefused}
-	case slices.ContainsFunc(l.Replicas(), ReplicaSet.leaderless): // The client still asks the last leader that it knew.
+	case slices.ContainsFunc(l.Replicas(), ReplicaSet.leaderless): // The client may not have learned that yet.
 		return Outage{Cause: NoLeader}
 	}
 

@@ -160,9 +160,8 @@ func (l *Log) mayRespond(p dsv.Partition) bool {
 	if l.health.refused.Load() || l.GoneTopics() != "" {
 		return false
 	}
-	topic, part, _ := l.cfg.topic(p)
-	broker, epoch, _ := l.cl.PartitionLeader(topic, part)
-	return broker < 0 && epoch < 0 || !l.health.unresponsive(p)
+	_, tracked := l.trackedLeader(p)
+	return !tracked || !l.health.unresponsive(p)
 }
 
 // requestSeek asks Poll to read a suspended partition from an offset that has passed its check.

@@ -56,7 +56,11 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 		}
 		maps.DeleteFunc(good, func(_ string, parts map[int32]kgo.Offset) bool { return len(parts) == 0 })
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || !sleep.For(l.lifetime, retryInterval) {
+		if len(from) == 0 {
+			return
+		}
+		l.lookUpLeaders(maps.Keys(from))
+		if !sleep.For(l.lifetime, retryInterval) {
 			return
 		}
 	}

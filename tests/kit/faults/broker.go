@@ -50,6 +50,16 @@ func HideTopic(b *Broker, topics ...string) (end func()) {
 	return b.Fake().Fault(each...).Remove
 }
 
+// RemoveLeaders leaves the partitions with these numbers without a leader in each topic, until end is called. The
+// broker keeps responding, like one that is back from a crash and waits for a replica that has all records.
+func RemoveLeaders(b *Broker, partitions ...int32) (end func()) {
+	ofLeader := []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch}
+	return b.Fake().Fault(
+		kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata}, Partitions: partitions, Err: kerr.LeaderNotAvailable, Count: -1},
+		kfake.Fault{Keys: ofLeader, Partitions: partitions, Err: kerr.NotLeaderForPartition, Count: -1},
+	).Remove
+}
+
 // FailDescribeConfigs makes the broker report no settings of topics, until end is called.
 func FailDescribeConfigs(b *Broker) (end func()) {
 	return refuse(b, kerr.UnknownServerError, kmsg.DescribeConfigs)
