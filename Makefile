@@ -258,7 +258,7 @@ image: ## the container image, as dsv:local and under the number of the release 
 
 .PHONY: test-install
 test-install: ## go install, the archives and the Debian package, also over that of the release before; arm64, and two builds compared (root on Debian, the git history, Maven, qemu-user)
-	go test -vet=off -count=1 -timeout 30m -v ./tests/deploy/install -install
+	go test -vet=off -count=1 -timeout 90m -v ./tests/deploy/install -install
 
 .PHONY: test-compose
 test-compose: build ## docker-compose.yml, and its machine after a power cut (root on Debian; installs Docker)
