@@ -4,7 +4,14 @@
 set -Eeuo pipefail
 . "$(dirname "$0")/lib.sh"
 . "$repo/tests/deploy/kubernetes/jobs.sh"
-trap 'kubectl get pods -A -o wide; tail -n 5 "$work"/machine-*/var-log/pods/*/*/*.log' ERR
+
+show_state() {
+	kubectl get nodes,pods -A -o wide
+	kubectl get events -A --field-selector type=Warning
+	tail -n 5 "$work"/machine-*/var-log/pods/*/*/*.log
+	tail -n 20 "$work"/machine-*/{kubelet,containerd}.log
+}
+trap show_state ERR
 install_tools
 export DSV_ADDR=https://prod.dsv.svc:8400 DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=prod/token DSV_NAMESPACE=team-a/app
 images
