@@ -36,5 +36,7 @@ if [ ! -e imported ]; then
 	for image in ../*.image; do ctr -n k8s.io images import "$image"; done
 	touch imported
 fi
-kubelet --kubeconfig ../kubeconfig --config kubelet.yaml --hostname-override "$name" --node-ip "$me" >>kubelet.log 2>&1 &
-wait
+# The kubelet counts on a service manager to restart it. For one, it exits if containerd does not listen yet.
+until kubelet --kubeconfig ../kubeconfig --config kubelet.yaml --hostname-override "$name" --node-ip "$me" >>kubelet.log 2>&1; do
+	sleep 1
+done
