@@ -165,9 +165,9 @@ func TestCertificates(t *testing.T) {
 	w.seed(t)
 	w.healthy(t)
 	w.refuses(t, filepath.Join(w.Layout().Keeper("k1"), "tls.crt"), "keeper k1: cannot take its certificate files")
-	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "tls.crt"), "n2 cannot take its certificate files")
+	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "tls.crt"), "n2 cannot load its certificate files")
 	w.refuses(t, w.Layout().NodeConfig("n2"), "n2 has a fault in its configuration")
-	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "people.pub"), "n2 cannot take its file of key custodians")
+	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "people.pub"), "n2 cannot load its file of key custodians")
 
 	w.losesItsStore(t)
 
