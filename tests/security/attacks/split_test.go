@@ -82,7 +82,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	l, err := tls.Listen("tcp", node(0).API, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{recovery.Protocol}})
 	must(t, err)
 	defer l.Close()
-	var says atomic.Int64
+	var says, settingsReads atomic.Int64
 	asked := make(chan chan struct{})
 	serve := func(conn net.Conn) {
 		defer conn.Close()
@@ -95,7 +95,8 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 			_ = q.Send(json.Marshal(r))
 			return
 		}
-		if q.Partition == commitlog.Control {
+		// Each run reads the settings twice: to check their dates, and then to copy them. n1 stalls the copy.
+		if q.Partition == commitlog.Control && settingsReads.Add(1)%2 == 0 {
 			release := make(chan struct{})
 			asked <- release
 			<-release
