@@ -41,12 +41,13 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 					return nil, nil, false
 				})
 				c, s, _ := w.session(4)
-				first.Key = p.Key
-				_, err := c.Secrets.Write(ctx, s, p.NS, first, gateway.Meta{})
-				w.must(err)
-				time.Sleep(time.Second)
-				w.put(4, p, "precious")
-				time.Sleep(time.Second)
+				// A single put has a check, and would be rejected in the other order. A batch takes effect in both.
+				for _, op := range []dsv.Op{first, {Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("precious"))}} {
+					op.Key = p.Key
+					_, err := c.Secrets.Batch(ctx, s, p.NS, []dsv.Op{op}, gateway.Meta{})
+					w.must(err)
+					time.Sleep(time.Second)
+				}
 				cl := w.forkProducer()
 				w.must(cl.ProduceSync(ctx, commits[1], new(*commits[0])).FirstErr())
 
