@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
 // disk: each of three nodes has a small disk of its own.
@@ -49,10 +50,8 @@ func (d *drill) disk() {
 		return errors.Join(d.c.Node(0).Kill(), d.c.Node(0).Start(), d.c.WaitReady(ctx, 0))
 	})
 	d.Step("every secret is read", d.readAll)
-	d.Step("Kafka loses the log, and it is made anew: the full nodes stay with what they have", func(ctx context.Context) error {
-		if err := d.c.LoseLog(ctx); err != nil {
-			return err
-		}
+	d.Step("Kafka loses the log, and every node notices", d.loseLogUnderFullDisks)
+	d.Step("the log is rebuilt: the full nodes stay with what they have", func(ctx context.Context) error {
 		waiting, stop := context.WithTimeout(ctx, 20*time.Second) // the nodes look for a new log every five seconds
 		defer stop()
 		if out, _ := d.rebuilding(waiting, "--newest").CombinedOutput(); !bytes.Contains(out, []byte("full disk needs free space")) {
@@ -70,4 +69,20 @@ func (d *drill) disk() {
 		return d.healthy(ctx)
 	})
 	d.Step("secrets are stored again", d.store(100))
+}
+
+// loseLogUnderFullDisks returns once every node knows that the topics are gone. A node with a full disk has stopped
+// fetching, so it may learn that only at its next refresh of Kafka's metadata.
+func (d *drill) loseLogUnderFullDisks(ctx context.Context) error {
+	if err := d.c.LoseLog(ctx); err != nil {
+		return err
+	}
+	return cluster.Retry(ctx, time.Minute, func() error {
+		for i := range d.c.Nodes() {
+			if !d.c.Node(i).HasPrinted("topics-gone") {
+				return fmt.Errorf("%s has not noticed that the topics are gone", d.c.NodeID(i))
+			}
+		}
+		return nil
+	})
 }
