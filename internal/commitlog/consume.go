@@ -266,7 +266,7 @@ func (l *Log) collectPartition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPa
 		return ""
 	}
 	if id := l.ids[t.Topic]; t.TopicID != id && t.TopicID != [16]byte{} {
-		return "the topic was made anew"
+		return "the topic was recreated"
 	}
 	for _, r := range fp.Records {
 		if last := at.last; last > 0 && r.Offset == at.next-1 {

@@ -277,7 +277,7 @@ func (l *Log) watchTopics() {
 			if missing != "" && missing != lastMissing {
 				l.health.refused.Store(true)
 				since = time.Now()
-				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
+				l.cfg.logger().Error("the log is unavailable, because something is missing in Kafka", "missing", missing)
 			}
 			lastMissing = missing
 			if (recreated || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) {

@@ -138,7 +138,7 @@ func (g *Gate) accept(a *Response, list []Share, share []byte) {
 		}
 	}
 	have := g.received(list)
-	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Threshold)
+	g.Log.Warn("a key custodian gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Threshold)
 	if len(have) < a.Share.Threshold {
 		return
 	}

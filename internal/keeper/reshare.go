@@ -62,7 +62,7 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, persist func() e
 	c.split, c.cfg.Threshold = next, to.Threshold
 	c.mu.Unlock()
 	clear(c.hadShare)
-	c.log.Info("the root key is split anew", "generation", c.split.generation, "keepers", len(to.Keepers), "threshold", to.Threshold)
+	c.log.Info("the root key is reshared", "generation", c.split.generation, "keepers", len(to.Keepers), "threshold", to.Threshold)
 	return nil // Run takes the next step at once
 }
 

@@ -82,7 +82,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		next.Complete, err = state.Unspool(ctx, st, newest)
 	}
 	if err == nil && newest > stored.Number {
-		log.Warn("the log was made anew; this node follows it", "generation", newest)
+		log.Warn("the log was rebuilt; this node follows it", "generation", newest)
 	}
 	return next, err
 }

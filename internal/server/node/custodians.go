@@ -121,7 +121,7 @@ func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root 
 func (c *custodians) refresh(root *keeper.Root) {
 	err := c.renew(root)
 	if c.renewal.set(err) {
-		c.logger.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
+		c.logger.Error("the key custodians' shares of the root key are not renewed; this is tried again", "err", err)
 	}
 	c.group.Store(custodian.ActiveGroup(c.dir.sharesFile(), root))
 	if shares, err := custodian.ReadShareFile(c.dir.sharesFile()); err == nil {
@@ -143,7 +143,7 @@ func (c *custodians) renew(root *keeper.Root) error {
 	}
 	written, err := custodian.WriteShares(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.checkSameDisk)
 	if written && err == nil {
-		c.logger.Info("people have shares of the root key",
+		c.logger.Info("the key custodians have shares of the root key",
 			"needed", group.Threshold, "people", len(group.Custodians), "file", c.dir.sharesFile())
 	}
 	return err

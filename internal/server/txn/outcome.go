@@ -37,7 +37,7 @@ func (a *attempt) noQuorumError(timeout bool) error {
 	err := quorumError(len(a.countedAcks), a.writeQuorum, silent, a.holderErr)
 	switch {
 	case dsv.KindOf(err) == dsv.KindDiskFull:
-		dsv.AsError(err).Detail = "nothing took effect: the disk is full, or the store is missing, on " + strings.Join(a.fullHolders, " and of ")
+		dsv.AsError(err).Detail = "nothing took effect: the disk is full, or the store is missing, on " + strings.Join(a.fullHolders, ", ")
 	case peer.IsLagging(a.holderErr) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
 		dsv.AsError(err).Detail += "; " + string(a.holderErrFrom) + " says: " + dsv.AsError(a.holderErr).Detail
 	}
