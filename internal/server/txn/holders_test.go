@@ -205,7 +205,9 @@ func TestConfigDuringAWrite(t *testing.T) {
 				c.Must(err)
 				at := c.Append(0, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
 				if known {
-					c.Nodes[4].Applied(0, at)
+					for _, holder := range c.Nodes[1:] {
+						holder.Applied(0, at)
+					}
 					go write()
 				}
 				if err := <-done; err != nil {
