@@ -2,7 +2,6 @@ package install
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -24,7 +24,6 @@ type site struct {
 	shell   // of the workstation
 	base    string
 	running map[string]*exec.Cmd // by host and unit
-	ports   map[int]bool
 }
 
 var standIns = map[string]string{
@@ -51,7 +50,7 @@ func newSite(t *testing.T) *site {
 		write(t, filepath.Join(base, "tools", name), "#!/bin/sh\n"+script+"\n")
 	}
 	write(t, filepath.Join(base, "tools/debian.sh"), read(t, "testdata/debian.sh"))
-	s := &site{base: base, running: map[string]*exec.Cmd{}, ports: map[int]bool{}}
+	s := &site{base: base, running: map[string]*exec.Cmd{}}
 	s.addMachine(t, "workstation")
 	home := s.path("workstation")
 	s.shell = shell{t, home, []string{
@@ -75,18 +74,11 @@ func (s *site) addMachine(t *testing.T, name string) {
 	must(t, os.Chmod(s.path(name), 0o755))
 }
 
-// freePorts returns the first of four free ports. They lie below those that the kernel gives to connections.
+// freePorts returns the first of four free ports, which no other test will take.
 func (s *site) freePorts() int {
-	free := func(port int) bool {
-		l, err := net.Listen("tcp", fmt.Sprint(":", port))
-		return err == nil && l.Close() == nil
-	}
-	for first := 12000 + os.Getpid()%100*40; ; first += 4 {
-		if !s.ports[first] && free(first) && free(first+1) && free(first+2) && free(first+3) {
-			s.ports[first] = true
-			return first
-		}
-	}
+	first, err := cluster.FreeBlock(4)
+	must(s.t, err)
+	return first
 }
 
 // try types a command on the workstation, and returns all its output and its exit code.

@@ -298,7 +298,7 @@ func (c *Cluster) plan() error {
 		c.keepers = append(c.keepers, c.process(string(id), nil, "keeper", "--listen", listens, "--ca", f.CA, "--cert", f.Cert, "--key", f.Key))
 	}
 	if c.opt.Kafka > 0 {
-		base, err := freeBlock(10*brokers + 10)
+		base, err := FreeBlock(10*brokers + 10)
 		if err != nil {
 			return err
 		}

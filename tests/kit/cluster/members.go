@@ -27,7 +27,7 @@ func (c *Cluster) PlanNodeWithStart(id dsv.NodeID) (argument string, start func(
 // PlanNode reserves ports for a new node on this machine, and returns the argument that describes it to `dsvctl
 // member`. It is the cluster's last node from now on. The caller starts it.
 func (c *Cluster) PlanNode(id dsv.NodeID) (argument string, err error) {
-	port, err := freeBlock(3)
+	port, err := FreeBlock(3)
 	if err != nil {
 		return "", err
 	}

@@ -13,8 +13,8 @@ const (
 	lastPort   = 32700
 )
 
-// freeBlock is the first of n ports in a row that nobody listens on now.
-func freeBlock(n int) (int, error) {
+// FreeBlock claims n free ports in a row until this process exits, and returns the first.
+func FreeBlock(n int) (int, error) {
 	for range 100 {
 		base := (firstBlock + rand.IntN(lastPort-firstBlock-n)) / 10 * 10
 		ok := true
