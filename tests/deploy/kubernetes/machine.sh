@@ -31,12 +31,18 @@ cat >kubelet.yaml <<EOF
  cgroupsPerQOS: false, enforceNodeAllocatable: [], failSwapOn: false, oomScoreAdj: 0, imageGCHighThresholdPercent: 100, evictionHard: {memory.available: 100Mi}}
 EOF
 
-containerd --config containerd.toml >>containerd.log 2>&1 &
+# retry does the work of a service manager. Each of these programs exits if it starts before what it needs.
+retry() {
+	until "$@"; do
+		sleep 1
+	done
+}
+
+retry containerd --config containerd.toml >>containerd.log 2>&1 &
 if [ ! -e imported ]; then
-	for image in ../*.image; do ctr -n k8s.io images import "$image"; done
+	for image in ../*.image; do
+		retry ctr -n k8s.io images import "$image"
+	done
 	touch imported
 fi
-# The kubelet counts on a service manager to restart it. For one, it exits if containerd does not listen yet.
-until kubelet --kubeconfig ../kubeconfig --config kubelet.yaml --hostname-override "$name" --node-ip "$me" >>kubelet.log 2>&1; do
-	sleep 1
-done
+retry kubelet --kubeconfig ../kubeconfig --config kubelet.yaml --hostname-override "$name" --node-ip "$me" >>kubelet.log 2>&1

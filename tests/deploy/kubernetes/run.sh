@@ -8,8 +8,7 @@ set -Eeuo pipefail
 show_state() {
 	kubectl get nodes,pods -A -o wide
 	kubectl get events -A --field-selector type=Warning
-	tail -n 5 "$work"/machine-*/var-log/pods/*/*/*.log
-	tail -n 20 "$work"/machine-*/{kubelet,containerd}.log
+	tail -n 20 "$work"/machine-*.log "$work"/machine-*/{kubelet,containerd}.log "$work"/machine-*/var-log/pods/*/*/*.log
 }
 trap show_state ERR
 install_tools
