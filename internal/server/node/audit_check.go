@@ -106,9 +106,8 @@ func problemWord(kind string) string {
 	return "missing"
 }
 
-// checkAuditLogs verifies the audit logs of all members regularly, until ctx ends. Each member does so itself, since a
-// compromised one would not report its own records.
-func (n *Node) checkAuditLogs(ctx context.Context) {
+// startAuditChecks loads the last report before it returns, so that a restarted node has its findings once it is ready.
+func (n *Node) startAuditChecks(ctx context.Context) {
 	file := filepath.Join(n.dir.path, auditCheckName)
 	var report auditReport
 	if !n.dir.memory {
@@ -117,9 +116,15 @@ func (n *Node) checkAuditLogs(ctx context.Context) {
 			report = auditReport{}
 		}
 	}
+	n.auditCheck.report.Store(&report)
+	n.wg.Go(func() { n.checkAuditLogs(ctx, file, report) })
+}
+
+// checkAuditLogs verifies the audit logs of all members regularly, until ctx ends, and saves each report in file.
+// Each member does so itself, since a compromised one would not report its own records.
+func (n *Node) checkAuditLogs(ctx context.Context, file string, report auditReport) {
 	interval := n.cfg.Audit.VerifyInterval()
 	for {
-		n.auditCheck.report.Store(new(report))
 		wait := max(time.Until(report.Time.Add(interval)), auditCheckDelay)
 		if !sleep.For(ctx, min(wait, interval)) {
 			return
@@ -130,6 +135,7 @@ func (n *Node) checkAuditLogs(ctx context.Context) {
 			return
 		}
 		report = report.next(result.Chains, time.Now())
+		n.auditCheck.report.Store(new(report))
 		if n.detached() {
 			continue
 		}

@@ -333,7 +333,7 @@ func (n *Node) beginServing(ctx context.Context, o *openedParts) error {
 	o.repair.Start()
 	n.wg.Go(func() { n.audit.Witness(ctx, n.auditCluster()) })
 	n.wg.Go(func() { n.audit.Replicate(ctx, n.auditCluster()) })
-	n.wg.Go(func() { n.checkAuditLogs(ctx) })
+	n.startAuditChecks(ctx)
 	n.wg.Go(func() {
 		if err := errors.Join(n.backend.dropOldStores(ctx, o), n.key.dropRetired(ctx, o)); err != nil {
 			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): delete it, "+
