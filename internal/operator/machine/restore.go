@@ -23,6 +23,9 @@ import (
 // pendingBackup begins the name of a backup that is still arriving, or whose transfer was killed.
 const pendingBackup = "." + recovery.RestoreFile
 
+// notEmptyFormat names the first entry of the directory, because a directory with only hidden files looks empty.
+const notEmptyFormat = "the node's data directory %s is not empty: it has %q"
+
 // Inspection is what a restore finds on a machine.
 //
 // Each restore makes a new CA, so a folder with the bundle's ca.crt is its own work. It enables a
@@ -119,7 +122,7 @@ func (m *Machine) inspectData(ctx context.Context, manifest bundle.Manifest, in 
 				return err
 			}
 		default:
-			in.obstacle("the node's data directory %s is not empty", dir)
+			in.obstacle(notEmptyFormat, dir, names[0])
 		}
 	}
 	return nil
@@ -203,7 +206,7 @@ func (m *Machine) ReceiveBackup(from io.Reader, sum string) error {
 func checkNoData(dir string) error {
 	names, err := dataIn(dir)
 	if err == nil && len(names) > 0 {
-		return refusal("the node's data directory %s is not empty", dir)
+		return refusal(notEmptyFormat, dir, names[0])
 	}
 	return err
 }

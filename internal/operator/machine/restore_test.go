@@ -59,6 +59,7 @@ func TestInspectFindsWhatIsNotTheRestores(t *testing.T) {
 		"disable --now dsvkeeper.service":         func(f *fixture) { f.started = []string{"dsvkeeper.service"} },
 		"/srv/dsv is not empty":                   func(f *fixture) { f.write("/srv/dsv/store/MANIFEST", "old") },
 		"/var/lib/dsv is not empty":               func(f *fixture) { f.write("/var/lib/dsv/root.check", "old") },
+		`is not empty: it has ".hidden"`:          func(f *fixture) { f.write("/srv/dsv/.hidden", "old") },
 		"/srv is in /etc/fstab":                   func(f *fixture) { f.Machine = newIdleFixture(t, "/srv").Machine },
 		"directory /srv/dsv is not": func(f *fixture) {
 			must(t, f.Install(t.Context(), b, Options{NoStart: true}))

@@ -109,8 +109,7 @@ func TestBackupJobs(t *testing.T) {
 
 func (s *site) restoreFromPlaces() {
 	fingerprint := regexp.MustCompile(`fingerprint: (\w{64})`).FindStringSubmatch(read(s.t, s.path("workstation/prod/cluster.yaml")))[1]
-	s.cutPower()
-	s.expect(0, "cd $SITE && rm -r 127.*/etc/dsv* 127.*/etc/systemd 127.*/var/lib/dsv/*")
+	s.loseEverything()
 	s.expect(0, `sed -i -E 's/kafka: \{/&topic_prefix: new., /; s,id: n([1-3]),&\, backups: /mnt/site-\1,' topology.yaml`)
 	restore := s.background(fmt.Sprintf("dsvctl restore --install --with safe/operator-1.key --fingerprint %s --dir new "+
 		"--file topology.yaml --keep-token none --trust n1,n2,n3 $SITE/*/mnt/site-[123] >said 2>&1", fingerprint))

@@ -122,7 +122,8 @@ func (s *site) refuseLiveCluster() {
 // loseEverything leaves machines with only the programs, the users and empty data directories.
 func (s *site) loseEverything() {
 	s.cutPower()
-	s.expect(0, "cd $SITE && rm -r 127.*/etc/dsv* 127.*/etc/systemd 127.*/var/lib/dsv/*")
+	// A node that was killed during a write has left a hidden file, which * would not match.
+	s.expect(0, "cd $SITE && rm -r 127.*/etc/dsv* 127.*/etc/systemd && find 127.*/var/lib/dsv -mindepth 1 -delete")
 }
 
 func (s *site) checkBackupsArrived() {
