@@ -16,6 +16,8 @@ import (
 type Backup struct {
 	File   string
 	SHA256 string // of its whole content, in hex
+	// FromPlace means that the operator named a directory or a prefix, in which this is the newest backup of its node.
+	FromPlace bool
 	recovery.Header
 }
 

@@ -87,13 +87,14 @@ func (d *ClusterDirectory) noteRestore() error {
 }
 
 // checkSameRestore distinguishes the directory of a restore from that of the cluster that made the backups, which has
-// the same id: a restore has member keys that no backup knows.
+// the same id: a restore has member keys that no backup knows. A backup from a place may know them, because the
+// restored cluster's jobs write to the same places, and the same command must still resume the restore.
 func (d *ClusterDirectory) checkSameRestore() error {
 	for _, b := range d.request.Backups {
 		conf, _ := b.Config() // A faulty chain has no id.
 		key := d.MemberKey(b.Node)
-		hasNewKey := key != nil && !slices.Equal(key, conf.KeyOf(b.Node))
-		if conf.ClusterID != d.Topology.Cluster.ID || !hasNewKey || !setup.Exists(d.Layout().RestoredNodes()) {
+		keyFits := key != nil && (b.FromPlace || !slices.Equal(key, conf.KeyOf(b.Node)))
+		if conf.ClusterID != d.Topology.Cluster.ID || !keyFits || !setup.Exists(d.Layout().RestoredNodes()) {
 			return d.request.errHadLog()
 		}
 	}

@@ -80,7 +80,8 @@ func (r *Restore) Run(ctx context.Context) error {
 		}
 	}
 	if stage == LogDone {
-		r.Printf("The log of %s is rebuilt already, so no backup is read again.", r.Files.Dir)
+		r.Printf("The log of %s is rebuilt already, so no backup is read again. "+
+			"Another restore needs a new directory and empty machines.", r.Files.Dir)
 	} else if err := r.rebuildLog(ctx); err != nil {
 		return err
 	}

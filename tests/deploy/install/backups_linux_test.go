@@ -102,17 +102,28 @@ func TestBackupJobs(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 	}
-	s.restoreFromPlaces()
+	restore := s.restoreFromPlaces()
 	s.awaitJobs("no complete backup", 1, 2, 3)
 	s.wantIdleJobs()
+
+	// The newest backups in the places are now those of the restored cluster.
+	s.expect(0, restore+" "+backupPlaces, "no backup is read again", "The cluster is HEALTHY")
+	s.expect(5, restore+" $(ls -t "+place+"/*.dsvbackup | head -1)", "a cluster that has already run")
+	s.expect(5, restore+" --dir prod "+backupPlaces, "a cluster that has already run")
+	s.loseEverything()
+	s.expect(5, restore+" "+backupPlaces, "start over with a new directory")
 }
 
-func (s *site) restoreFromPlaces() {
+const backupPlaces = "$SITE/*/mnt/site-[123]"
+
+// restoreFromPlaces returns the command that it has run, without the backups.
+func (s *site) restoreFromPlaces() string {
 	fingerprint := regexp.MustCompile(`fingerprint: (\w{64})`).FindStringSubmatch(read(s.t, s.path("workstation/prod/cluster.yaml")))[1]
 	s.loseEverything()
 	s.expect(0, `sed -i -E 's/kafka: \{/&topic_prefix: new., /; s,id: n([1-3]),&\, backups: /mnt/site-\1,' topology.yaml`)
-	restore := s.background(fmt.Sprintf("dsvctl restore --install --with safe/operator-1.key --fingerprint %s --dir new "+
-		"--file topology.yaml --keep-token none --trust n1,n2,n3 $SITE/*/mnt/site-[123] >said 2>&1", fingerprint))
+	line := fmt.Sprintf("dsvctl restore --install --with safe/operator-1.key --fingerprint %s --dir new "+
+		"--file topology.yaml --keep-token none --trust n1,n2,n3", fingerprint)
+	restore := s.background(line + " " + backupPlaces + " >said 2>&1")
 	s.await(allNodesEnabled + " || { cat said; false; }")
 	s.boot()
 	s.await("grep 'dsvctl unseal' said")
@@ -123,4 +134,5 @@ func (s *site) restoreFromPlaces() {
 	must(s.t, restore.Wait())
 	s.env = append(s.env, "DSV_CA=new/ca/ca.crt", "DSV_TOKEN_FILE=new/token")
 	s.expect(0, "dsvctl secret get -n team/app LATE", "late")
+	return line
 }

@@ -227,11 +227,12 @@ end_restore() {
 	wait $restore || { cat restored && false; }
 	cat restored
 	grep -q 'The cluster is HEALTHY' restored
+	# The command can be repeated, even when the newest backups in its places are those of the restored cluster.
+	DSV_CA=new/ca/ca.crt DSV_TOKEN_FILE=new/token await_backups $began
 	restore_by_the_page | grep 'The cluster is HEALTHY'
 
 	refused 'HTTP 401' dsvctl secret get team/app:GREETING --ca new/ca/ca.crt --token-file old.token
 	mv new prod
 	put_keys_away
 	[ "$(dsvctl secret get team/app:GREETING --token-file kept.token)" = hello ]
-	await_backups $began
 }

@@ -104,7 +104,8 @@ func (f *InitFlags) addBackups(ctx context.Context, a *cmdutil.App, place string
 		if err != nil {
 			return err
 		}
-		if file != place {
+		b.FromPlace = file != place
+		if b.FromPlace {
 			a.Note("the newest backup of %s is %s", b.Node, file)
 		}
 		f.Restore = append(f.Restore, b)
