@@ -96,10 +96,15 @@ func (d base64Decoder) findsPacked(head []byte) bool {
 
 // readBase64 walks the decoded bytes. The digits are passed on as text too, since a value may be just that text.
 func (l *level) readBase64(start base64Decoder) error {
-	name := fmt.Sprintf("%s%s(base64 in line %d)", l.name, Separator, l.lineEnds+1)
-	start.digits = minLine                                                      // The first line may have begun before the packed data.
-	_ = l.inner(name, l.charged(&base64Reader{base64Decoder: start, level: l})) // The level above reports a failure of the source.
+	start.digits = minLine // The first line may have begun before the packed data.
+	decoded := &base64Reader{base64Decoder: start, text: l}
+	_ = l.inner(l.base64Name(), l.charged(decoded)) // The level above reports a failure of the source.
 	return nil
+}
+
+// base64Name names the contents of the base64 with which the level goes on.
+func (l *level) base64Name() string {
+	return fmt.Sprintf("%s%s(base64 in line %d)", l.name, Separator, l.lineEnds+1)
 }
 
 // base64Decoder decodes digit by digit. Unlike the package base64, it can stop at any byte that is no digit.
@@ -128,16 +133,23 @@ func (d *base64Decoder) decode(into, text []byte) (n, used int) {
 	return n, used
 }
 
-// base64Reader decodes the base64 with which a level goes on, over all its lines.
+// textSource is a level, or a preview of one.
+type textSource interface {
+	head() []byte
+	pass(n int64)
+	failure() error
+}
+
+// base64Reader decodes the base64 with which a text goes on, over all its lines.
 type base64Reader struct {
 	base64Decoder
-	level  *level
+	text   textSource
 	column int // at which the digits of the current line begin; 0 in the first line
 }
 
 func (r *base64Reader) Read(into []byte) (int, error) {
 	for {
-		head := r.level.head()
+		head := r.text.head()
 		n, used := r.decode(into, head)
 		if used == 0 {
 			if hasPrefix(head, "...") || hasPrefix(head, "…") || hasPrefix(head, " ...") || hasPrefix(head, "[...]") {
@@ -147,9 +159,9 @@ func (r *base64Reader) Read(into []byte) (int, error) {
 			r.digits = 0
 		}
 		if used == 0 {
-			return 0, cmp.Or(r.level.failure(), io.EOF)
+			return 0, cmp.Or(r.text.failure(), io.EOF)
 		}
-		r.level.pass(int64(used))
+		r.text.pass(int64(used))
 		if n > 0 {
 			return n, nil
 		}
@@ -157,7 +169,7 @@ func (r *base64Reader) Read(into []byte) (int, error) {
 }
 
 // lineBreak is the end of a line, also after the end of a program's string, or escaped, or turned into a space.
-var lineBreak = lazy.Regexp(`\A(?:(?:[ \t"'\x60,+\\]|\\[rn])*\r?\n|(?:\\+r)?\\+n|(?i:(?:%0d)?%0a|(?:&#13;|&#xd;)?(?:&#10;|&#xa;))| )`)
+var lineBreak = lazy.Regexp(`\A(?:(?:[ \t"'\x60,+\\]|\\[rn])*(?:\r\n?|\n)|(?:\\+r)?\\+n|(?i:(?:%0d)?%0a|(?:&#13;|&#xd;)?(?:&#10;|&#xa;))| )`)
 
 // gap returns the distance to the digits of the next line, or 0 if the base64 ends here. It skips what stands before
 // them, such as indentation, a quote or the timestamp of a log. A wrong guess shows as damage of the packed data.
@@ -175,18 +187,27 @@ func (r *base64Reader) gap(head []byte) int {
 	if start < 0 {
 		return 0
 	}
-	for i := range start + 2 { // The sign of a diff is a digit too.
-		if !hasMagic(rest[i:]) {
-			continue
-		}
-		// A header that continues the digits may be that of a member, and the level below finds it in any case.
-		if f := recognize(rest[i:], false, ""); f != nil {
-			continuesDigits := i >= start && start == r.column && (r.pending+6*(i-start))%8 == f.sharedBits
-			if !continuesDigits {
-				return 0
-			}
-		}
+	// A preview tests no further headers, since each of those tests could begin another preview.
+	if _, isPreview := r.text.(*preview); !isPreview && r.beginsOtherData(rest, start) {
+		return 0
 	}
 	r.column = start
 	return lineStart + start
+}
+
+// beginsOtherData reports whether the next line, whose digits begin at start, has packed data of its own.
+func (r *base64Reader) beginsOtherData(line []byte, start int) bool {
+	for i := range start + 2 { // The sign of a diff is a digit too.
+		if !hasMagic(line[i:]) {
+			continue
+		}
+		// A header that continues the digits may be that of a member, and the level below finds it in any case.
+		if f := recognize(line[i:], false, ""); f != nil {
+			continuesDigits := i >= start && start == r.column && (r.pending+6*(i-start))%8 == f.sharedBits
+			if !continuesDigits {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -111,6 +111,13 @@ func isZlib(head []byte) bool {
 	return err == nil && decodes(r)
 }
 
+// openFollowingZlib opens the zlib streams that directly follow other packed data, as in consecutive lines of base64.
+func (l *level) openFollowingZlib() {
+	for l.stopped == nil && hasPrefix(l.head(), zlibFormat.magic) && isZlib(l.head()) {
+		l.open(&zlibFormat)
+	}
+}
+
 func (l *level) readZlib() error {
 	r, err := zlib.NewReader(l.in)
 	if err != nil {

@@ -35,6 +35,7 @@ func (f *format) refusal() string {
 var (
 	formats      []format
 	tarFormat    format
+	zlibFormat   format
 	brotliFormat = format{name: "brotli"}
 
 	// magicStarts has the first two bytes of each magic that counts at any offset.
@@ -45,11 +46,12 @@ var (
 // The tables are filled here because the readers refer back to them.
 func init() {
 	tarFormat = format{name: "tar", read: (*level).readTar}
+	zlibFormat = format{name: "zlib", magic: "x", isHeader: isZlib, weak: true, onlyHead: true, read: (*level).readZlib}
 	formats = []format{
 		{name: "gzip", magic: gzipMagic, isHeader: isGzip, read: (*level).readGzip},
 		{name: "zip", magic: zipMagic, isHeader: isZipMember, read: (*level).readZip},
 		{name: "bzip2", magic: "BZh", isHeader: isBzip2, weak: true, read: (*level).readBzip2},
-		{name: "zlib", magic: "x", isHeader: isZlib, weak: true, onlyHead: true, read: (*level).readZlib},
+		zlibFormat,
 		{name: gitPack, magic: "PACK\x00\x00\x00", isHeader: isGitPack},
 		{name: "xz", magic: "\xfd7zXZ\x00", isHeader: isXZ},
 		{name: "zstd", magic: "\x28\xb5\x2f\xfd", isHeader: isZstd},
@@ -70,6 +72,7 @@ func init() {
 		formats = append(formats, format{name: "zlib", magic: magic, isHeader: isDocumentPart, weak: true, read: (*level).readDocumentPart})
 	}
 	formats = append(formats, base64Formats()...)
+	formats = append(formats, base64ZlibFormats()...)
 	for _, f := range formats {
 		if f.countsAnywhere() {
 			start := binary.LittleEndian.Uint16([]byte(f.magic))

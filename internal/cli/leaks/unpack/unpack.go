@@ -29,6 +29,8 @@ const (
 	levelCost = 1 << 10
 	// trialCost does the same for each false header that took a decoder to tell.
 	trialCost = 64 << 10
+	// base64TrialCost is that for zlib in base64. It is small, since each line of an ordinary log may have such a header.
+	base64TrialCost = 128
 	// lookahead is how much a format gets to see to recognize its header. That of gzip can be longer than 64 KiB.
 	lookahead = 72 << 10
 )
@@ -125,10 +127,14 @@ func (w *walk) read(name string, source io.Reader, depth int) error {
 	for atStart := true; w.stopped == nil && len(l.head()) > 0; atStart = false {
 		if f := recognize(l.head(), atStart, name); f != nil {
 			l.open(f)
+			l.openFollowingZlib()
 			continue
 		}
 		if takesTrial(l.head()) {
 			w.charge(trialCost)
+		}
+		if hasBase64ZlibMagic(l.head()) {
+			w.charge(base64TrialCost)
 		}
 		l.passToNextMagic()
 	}

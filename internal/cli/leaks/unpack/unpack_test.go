@@ -9,6 +9,8 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/hex"
+	"image"
+	"image/png"
 	"io"
 	"math/rand/v2"
 	"net/url"
@@ -21,6 +23,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/ulikunitz/xz"
 	"pgregory.net/rapid"
+
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 const value = "tk_9fQ2xLm7Vb3Zr8Kc1Wd5Hs"
@@ -87,6 +91,13 @@ func gzippedWith(header gzip.Header, data []byte) []byte {
 	}, data)
 }
 
+func zlibAt(level int, data []byte) []byte {
+	return packed(func(out io.Writer) *zlib.Writer {
+		w, _ := zlib.NewWriterLevel(out, level)
+		return w
+	}, data)
+}
+
 func tarred(header tar.Header, data []byte) []byte {
 	header.Size = int64(len(data))
 	return packed(func(out io.Writer) *tar.Writer {
@@ -139,6 +150,9 @@ var (
 	sevenZip = fromHex("377abcaf271c00047ef856e45800000000000000140000000000000016c108d401000568656c6c6f")
 )
 
+// flaskCookie is a session with the value, as Flask has written it.
+const flaskCookie = ".eJyrVkosyIzPTq1UslIqyY63TAs0qvDJNQ9LMo4qsvBONgxPMfUoVtJRKkpNTs0rUbKKVtLPL0pJLSrWzy9IzQNKUI0bWwsAxTMu7w.az3o4g.NifgOS04BnZBwB1IyE0R3CdQhkM"
+
 func TestWhereTheValueIsFound(t *testing.T) {
 	half := len(log) - 10
 	for _, c := range []struct {
@@ -151,6 +165,9 @@ func TestWhereTheValueIsFound(t *testing.T) {
 		{"comment of a later gzip member", slices.Concat(gzipped(nil), gzippedWith(gzip.Header{Comment: value}, nil)), "in"},
 		{"bzip2", bzip2Level1, "in"},
 		{"zlib", packed(zlib.NewWriter, log), "in"},
+		{"later zlib stream", slices.Concat(gzipped(nil), packed(zlib.NewWriter, nil), packed(zlib.NewWriter, log)), "in"},
+		{"short zlib in base64", encoded(packed(zlib.NewWriter, []byte(value))), "in!(base64 in line 1)"},
+		{"Flask's cookie", []byte("GET /\nCookie: session=" + flaskCookie + "\n"), "in!(base64 in line 2)"},
 		{"rotated log", gzipped(tarred(tar.Header{Name: "log/a.gz"}, gzipped(log))), "in!log/a.gz"},
 		{"second tar", slices.Concat(tarred(tar.Header{Name: "a"}, nil), tarred(tar.Header{Name: "b"}, log)), "in!b"},
 		{"target of a link", tarred(tar.Header{Name: "a", Typeflag: tar.TypeSymlink, Linkname: value}, nil), "in"},
@@ -204,10 +221,13 @@ func TestPackedDataInBase64IsSearched(t *testing.T) {
 			size = len(filler) - size
 		}
 		data := slices.Concat(filler[:size], log)
-		data = rapid.SampledFrom([][]byte{gzipped(data), deflated("a", data), zipped(zip.FileHeader{Name: "a"}, true, gzipped(data))}).Draw(t, "packed")
+		data = rapid.SampledFrom([][]byte{
+			gzipped(data), deflated("a", data), zipped(zip.FileHeader{Name: "a"}, true, gzipped(data)),
+			zlibAt(rapid.IntRange(zlib.NoCompression, zlib.BestCompression).Draw(t, "level"), data),
+		}).Draw(t, "packed")
 		encoding := rapid.SampledFrom([]*base64.Encoding{base64.StdEncoding, base64.RawURLEncoding}).Draw(t, "encoding")
 		width := rapid.SampledFrom([]int{60, 64, 76, 1 << 20}).Draw(t, "width")
-		gap := rapid.SampledFrom([]string{"\n", "\r\n", "\n    ", `\n`, `\\r\\n`, " ", "\",\n\t\"", "\" +\n \"", "\n2026-01-02T03:04:05.678Z "}).Draw(t, "gap")
+		gap := rapid.SampledFrom([]string{"\n", "\r\n", "\r", "\n    ", `\n`, `\\r\\n`, " ", "\",\n\t\"", "\" +\n \"", "\n2026-01-02T03:04:05.678Z "}).Draw(t, "gap")
 		escape := rapid.SampledFrom([]func(string) string{
 			strings.Clone, url.QueryEscape, strings.NewReplacer("/", `\/`, "+", `\u002B`).Replace,
 		}).Draw(t, "escape")
@@ -215,7 +235,8 @@ func TestPackedDataInBase64IsSearched(t *testing.T) {
 		for line := range slices.Chunk(encoding.AppendEncode(nil, data), width) {
 			lines = append(lines, escape(string(line)))
 		}
-		other := string(encoded(gzipped(filler[:size%100+20])))
+		otherData := filler[:size%100+20]
+		other := string(encoded(rapid.SampledFrom([][]byte{gzipped(otherData), packed(zlib.NewWriter, otherData)}).Draw(t, "other")))
 		before := rapid.SampledFrom([]string{"", "key=", other + "\n", other + "\ndata: ", other + `\n`}).Draw(t, "before")
 		after := rapid.SampledFrom([]string{"", "\nthe next line\n", "\"}", "\n" + other}).Draw(t, "after")
 		if got := walkOf(strings.NewReader(before + strings.Join(lines, gap) + after)); got.found == nil || got.unread != nil {
@@ -237,9 +258,31 @@ func TestPackedDataWithinOtherBase64IsSearched(t *testing.T) {
 }
 
 func TestAnExampleOfBase64IsClean(t *testing.T) {
-	for _, text := range []string{"release: H4sIAAAAAAAA", string(encoded(gzipped(noise(900)))[:70]) + "...", string(encoded(noise(2 << 20)))} {
+	for _, text := range []string{
+		"release: H4sIAAAAAAAA",
+		string(encoded(gzipped(noise(900)))[:70]) + "...",
+		string(encoded(packed(zlib.NewWriter, noise(900)))[:700]) + "...",
+		string(encoded(noise(2 << 20))),
+		strings.Repeat("FileNotFoundException in parseJwt: REFUSED\n", 10_000),
+	} {
 		if got := walkOf(strings.NewReader(text + "\n" + value)); !slices.Equal(got.found, []string{"in"}) || got.unread != nil {
 			t.Errorf("%.40s: %+v", text, got)
+		}
+	}
+}
+
+// The chunks of a PNG interrupt the zlib stream of its pixels, which would look like damage.
+func TestAnImageInBase64IsClean(t *testing.T) {
+	var file bytes.Buffer
+	if err := png.Encode(&file, &image.Gray{Pix: noise(200 * 200), Stride: 200, Rect: image.Rect(0, 0, 200, 200)}); err != nil {
+		t.Fatal(err)
+	}
+	for before := range 57 {
+		lines := slices.Collect(slices.Chunk(encoded(slices.Concat(make([]byte, before), file.Bytes())), 76))
+		for _, gap := range []string{"", "\r\n", "\\n\",\n    \""} {
+			if got := walkOf(bytes.NewReader(bytes.Join(lines, []byte(gap)))); got.unread != nil {
+				t.Errorf("after %d bytes, with %q between the lines: %q", before, gap, got.unread)
+			}
 		}
 	}
 }
@@ -265,6 +308,7 @@ func TestWhatIsNotSearchedIsNamed(t *testing.T) {
 		{encoded(packed(xzWriter, log)), "with xz"},
 		{encoded(packed(zstdWriter, log)), "with zstd"},
 		{encoded(gzipped(noise(9000)))[:76], "gzip data is cut off"},
+		{encoded(packed(zlib.NewWriter, noise(9000)))[:5000], "zlib data is cut off"},
 		{gitBundle, "git objects"},
 		{zipped(zip.FileHeader{Name: "a", Flags: 1}, true, noise(40)), "encrypted"},
 		{zipped(zip.FileHeader{Name: "a", Method: 4711}, true, noise(40)), "another method"},
@@ -315,8 +359,16 @@ func TestABombIsRefusedAfterTheLimit(t *testing.T) {
 	}
 }
 
+func TestFalseHeadersInBase64CountAgainstTheLimit(t *testing.T) {
+	long.Slow(t)
+	bomb := gzipped(bytes.Repeat([]byte("eNo"), 2*FreeExpansion/base64TrialCost))
+	if got := walkOf(bytes.NewReader(bomb)); !slices.Equal(got.unread, []string{"in: " + errTooLarge.Error()}) {
+		t.Errorf("%q", got.unread)
+	}
+}
+
 func FuzzWalk(f *testing.F) {
-	for _, seed := range [][]byte{gzipped(log), deflated("a", log), tarred(tar.Header{Name: "a"}, nil), bzip2Level1, gitBundle, sevenZip, encoded(gzipped(log))} {
+	for _, seed := range [][]byte{gzipped(log), deflated("a", log), tarred(tar.Header{Name: "a"}, nil), bzip2Level1, gitBundle, sevenZip, encoded(gzipped(log)), []byte(flaskCookie)} {
 		f.Add(seed)
 	}
 	// Whatever comes before it, the value is found or something is named. The end of a member may cut some of its copies.
