@@ -3,7 +3,7 @@
 # runs as 1000:1000, as the Kafka image does, so that all can read what `dsvctl init` writes.
 
 # Go compiles for the other architecture, so no step needs an emulator.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

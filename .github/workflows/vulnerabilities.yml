@@ -21,6 +21,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@924ae3a1cded613372ab5595356fb5720e22ba16 # v6.5.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true # Releases are built with the newest patch of Go.
       - run: make vulncheck

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"

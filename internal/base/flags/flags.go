@@ -15,11 +15,30 @@ import (
 )
 
 // Adopt changes the flags of a command and of all commands below it. Call it once the tree is complete.
-func Adopt(cmd *cobra.Command) {
+func Adopt(root *cobra.Command) {
+	adoptTree(root)
+	// Cobra adds --help and --version late, so the switches are changed only when a help is printed.
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		cmd.LocalFlags().VisitAll(listByName)
+		cmd.InheritedFlags().VisitAll(listByName)
+		return usage(cmd)
+	})
+}
+
+// listByName makes the help list a switch as --force, where package pflag would write --force[=true|false].
+// That package recognizes a switch by a method, which the wrapper hides.
+func listByName(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
+}
+
+func adoptTree(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(adopt)
 	cmd.PersistentFlags().VisitAll(adopt)
 	for _, child := range cmd.Commands() {
-		Adopt(child)
+		adoptTree(child)
 	}
 }
 

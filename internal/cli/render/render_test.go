@@ -224,6 +224,9 @@ func TestRefused(t *testing.T) {
 		{".env.local", "A = secret(A | toml)", "${b}", "env render --format"},
 		{".env.dsv", "A=secret(A)", "a$b", "dsvctl env render"},
 		{"a.sh", "a=secret(A)" + strings.Repeat("&&a", 20_000), "x", "nested too deeply"},
+		{"a.sh", "a=secret(A)" + strings.Repeat("|a", 20_000), "x", "nested too deeply"},
+		{"a.sh", "a=secret(A)$((1" + strings.Repeat("+1", 20_000) + "))", "x", "nested too deeply"},
+		{"a.sh", "a=secret(A); if a; then a" + strings.Repeat("; elif a; then a", 20_000) + "; fi", "x", "nested too deeply"},
 	} {
 		if got, fault := rendered(c.name, c.text, c.value); !strings.Contains(fault, c.want) {
 			t.Errorf("%.50q with %q is %.50q, with the fault %q; want %q", c.text, c.value, got, fault, c.want)

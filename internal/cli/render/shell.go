@@ -2,9 +2,7 @@ package render
 
 import (
 	"fmt"
-	"io"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -23,19 +21,6 @@ var shebang = regexp.MustCompile(`^#!.*\b(ba|da|a|k|z)?sh\b`)
 
 // notCR stands in for a carriage return during parsing. The parser drops a CR before a line end, whereas a shell keeps it.
 const notCR = "\ue00d"
-
-// maxShellDepth bounds the calls of the parser and the depth of its tree, which have no limit of their own.
-const maxShellDepth = 10_000
-
-// shallowReader fails when its caller has recursed too deeply.
-type shallowReader struct{ io.Reader }
-
-func (r shallowReader) Read(p []byte) (int, error) {
-	if runtime.Callers(maxShellDepth, make([]uintptr, 1)) > 0 {
-		return 0, errTooDeep
-	}
-	return r.Reader.Read(p)
-}
 
 // shellScan is the state of a scan of a script at one node.
 type shellScan struct {
@@ -59,28 +44,24 @@ type shellWord struct {
 
 func scanShell(s *scan, _ hints) error {
 	text := strings.ReplaceAll(asUTF8(s.text), "\r", notCR)
-	file, err := syntax.NewParser(syntax.KeepComments(true)).Parse(shallowReader{strings.NewReader(text)}, "")
+	file, err := syntax.NewParser(syntax.KeepComments(true)).Parse(strings.NewReader(text), "")
 	if err != nil {
-		return err
+		return tooDeepIf(err, "nesting is deeper")
 	}
 	stack := []shellScan{{scan: s, commands: map[*syntax.Word]bool{}}}
 	syntax.Walk(file, func(n syntax.Node) bool {
 		top := len(stack) - 1
-		switch {
-		case n == nil:
-			if left := stack[top]; left.word != nil && left.word != stack[top-1].word {
-				left.addWord()
-			}
-			stack = stack[:top]
-		case top > maxShellDepth:
-			err = errTooDeep
-			return false
-		default:
+		if n != nil {
 			stack = append(stack, stack[top].enter(n))
+			return true
 		}
+		if left := stack[top]; left.word != nil && left.word != stack[top-1].word {
+			left.addWord()
+		}
+		stack = stack[:top]
 		return true
 	})
-	return err
+	return nil
 }
 
 // enter records a node, and returns the state for its children.

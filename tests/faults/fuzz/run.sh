@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Runs the fuzz targets of the module whose names match FUZZ, for FUZZTIME each, one after the other. Give a count: before
-# Go 1.27, a run that ends by time can fail with "context deadline exceeded" (go.dev/issue/75804).
+# Runs the fuzz targets of the module whose names match FUZZ, for FUZZTIME each, one after the other.
 #
 # "go test -fuzz" counts the branches of all libraries, and reads all counters after each input. Here only those of
 # this module are counted. That is several times faster, but gives no guidance inside a library.

@@ -1,11 +1,10 @@
 package v1
 
 import (
+	"encoding/json/jsontext"
 	"maps"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"

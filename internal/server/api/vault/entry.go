@@ -3,10 +3,9 @@ package vault
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"slices"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // entryOf returns a secret's value as the JSON object that clients see, in a new buffer that the caller wipes. marked

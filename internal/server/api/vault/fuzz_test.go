@@ -3,12 +3,11 @@ package vault
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net/http"
 	"net/url"
 	"reflect"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 func decoded(t *testing.T, text []byte) (v any) {

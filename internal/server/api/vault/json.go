@@ -2,11 +2,10 @@ package vault
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // jsonNode is a parsed JSON value. Its bytes point into the text that it was parsed from, so wiping that text wipes it.

@@ -1,7 +1,7 @@
 // Vault's client has a module of its own, so that DSV does not depend on it.
 module github.com/dsvault/dsv/tests/interop/clients/goapi
 
-go 1.26.0
+go 1.27.0
 
 require github.com/hashicorp/vault/api v1.23.0
 
