@@ -78,7 +78,7 @@ services:
       kafka: {condition: service_healthy}
 
   kafka:
-    image: apache/kafka:4.3.1
+    image: apache/kafka:4.4.0
     restart: unless-stopped
     user: "1000:1000"
     depends_on:

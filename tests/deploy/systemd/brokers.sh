@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/brokers.sh
 . tests/deploy/systemd/site.sh
 steps=${*:-upgrade restart lose_disk lose_two_disks move_broker}
-previous_kafka=4.2.0
+previous_kafka=4.3.1
 
 # make_previous_package makes dsv-kafka.deb from an older Kafka, which the step upgrade replaces.
 make_previous_package() {

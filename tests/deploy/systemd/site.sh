@@ -93,7 +93,8 @@ add_previous_release() {
 		cd "$source"
 		env -u GOFLAGS -u MAKEFLAGS make -s build
 		DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 tools/dist/deb.sh "$work/previous-deb" bin "$(dpkg --print-architecture)" "$home/previous/dsv.deb"
-		tools/dist/kafka/deb.sh "$work/jars" "$home/previous"
+		tools/dist/kafka/jars.sh "$work/previous-jars"
+		tools/dist/kafka/deb.sh "$work/previous-jars" "$home/previous"
 	)
 	mv "$home"/previous/dsv-kafka_*.deb "$home/previous/dsv-kafka.deb"
 }

@@ -1,6 +1,6 @@
 // Package kafka starts a real Apache Kafka on the loopback interface, for tests
 // and benchmarks: one broker or three, each a JVM that is broker and KRaft
-// controller at once. It needs a JDK (17) and, the first time, Maven, which
+// controller at once. It needs JDK 25 and, the first time, Maven, which
 // fetches the jars that pom.xml names into a cache folder.
 //
 // A cluster lives in one directory: cluster.json says what runs there (pids,

@@ -13,16 +13,23 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/base/disk"
 )
 
 //go:embed pom.xml
 var pom []byte
 
-// fetch fills libs with the jars that pom.xml names, unless it has been filled.
+// fetch fills libs with the jars that pom.xml names, unless the same pom.xml has filled it.
 func fetch(ctx context.Context, libs string) error {
 	done := filepath.Join(libs, "complete")
-	if _, err := os.Stat(done); err == nil {
-		return nil
+	if filledBy, err := os.ReadFile(done); err == nil {
+		if bytes.Equal(filledBy, pom) {
+			return nil
+		}
+		if err := removeJars(libs); err != nil {
+			return err
+		}
 	}
 	if err := os.MkdirAll(libs, 0o755); err != nil {
 		return err
@@ -40,7 +47,18 @@ func fetch(ctx context.Context, libs string) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("kafka: fetch the jars with Maven: %w\n%s", err, tail(out))
 	}
-	return os.WriteFile(done, nil, 0o644)
+	return disk.WritePrivate(done, pom)
+}
+
+// removeJars keeps the jars of another release of Kafka off the class path.
+func removeJars(libs string) error {
+	entries, err := os.ReadDir(libs)
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) == ".jar" {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(libs, entry.Name())))
+		}
+	}
+	return err
 }
 
 func (c *Cluster) pluginDir() string { return filepath.Join(c.dir, "plugins") }
