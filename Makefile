@@ -1,5 +1,5 @@
 # `make` alone lists the everyday targets, and `make help-all` all. Most need Go and git only.
-# bench and kafka-up need a JDK 17 and Maven, and image needs Docker; the others say what else they need.
+# bench and kafka-up need a JDK 25 and Maven, and image needs Docker; the others say what else they need.
 
 BROKERS ?= 1
 # Only a test that hangs meets this limit, on a machine of any size.
@@ -164,7 +164,7 @@ mutants: ## variants of the code that are known to be wrong: the tests must catc
 	. tests/kit/overlay/goroot.sh && go run ./tests/faults/mutants $(MUTANTS)
 
 .PHONY: chaos
-chaos: ## real processes are broken at random under load (root, JDK 17, Maven); RUNS=3, SEED=7, KAFKA=3, or 0 for the embedded broker
+chaos: ## real processes are broken at random under load (root, JDK 25, Maven); RUNS=3, SEED=7, KAFKA=3, or 0 for the embedded broker
 	go run ./tests/faults/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),1) -disks $(CHAOSFLAGS)
 
 .PHONY: damage
@@ -182,7 +182,7 @@ model: ## every order of steps of a write and a read, with SPIN (root on Debian 
 ##@ With other software
 
 .PHONY: test-kafka
-test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BROKERS=1 or 3
+test-kafka: ## the integration suite on a real Apache Kafka (JDK 25, Maven); BROKERS=1 or 3
 	@set -e; dir=$$(mktemp -d); \
 	trap '$(KAFKACTL) down --dir "$$dir" || true; rm -rf "$$dir"' EXIT; \
 	env=$$($(KAFKACTL) up --brokers $(BROKERS) --dir "$$dir"); eval "$$env"; \
@@ -190,7 +190,7 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	go test -vet=off -count=1 -timeout 60m $(KAFKASUITE)
 
 .PHONY: test-managed-kafka
-test-managed-kafka: ## init and log move on an Apache Kafka that fixes settings, compresses and wants OAuth (JDK 17, Maven)
+test-managed-kafka: ## init and log move on an Apache Kafka that fixes settings, compresses and wants OAuth (JDK 25, Maven)
 	go test -vet=off -count=1 -run TestManaged ./tests/interop/kafka -managed
 
 .PHONY: test-stores
@@ -209,7 +209,7 @@ test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW nam
 	tests/interop/s3/run.sh
 
 .PHONY: test-clients
-test-clients: ## real clients of Vault and generated clients against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 17, Maven); LONG=1 for the long form
+test-clients: ## real clients of Vault and generated clients against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 25, Maven); LONG=1 for the long form
 	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/clients/run.sh
 
 .PHONY: test-vault-tools
@@ -226,12 +226,12 @@ test-import: ## dsvctl secret import and role import from a real OpenBao (pip); 
 .PHONY: test-readers
 test-readers: ## rendered .env files and templates with the programs they are for (node, python3, fish; others if present)
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
-	npm install --silent --no-audit --no-fund --prefix "$$dir" dotenv@18 @dotenvx/dotenvx@2 @next/env@16; \
+	npm install --silent --no-audit --no-fund --prefix "$$dir" dotenv@18 @dotenvx/dotenvx@3 @next/env@16; \
 	pip install --quiet --target "$$dir/python" python-dotenv pyyaml; \
 	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -count=1 -v -run RealReaders ./internal/dotenv ./internal/cli/render
 
 .PHONY: test-ui
-test-ui: ## the console in Chromium, on five real nodes (Node.js 20; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
+test-ui: ## the console in Chromium, on five real nodes (Node.js 26; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
 	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/ui/run.sh
 
 .PHONY: test-windows
@@ -278,7 +278,7 @@ test-mysql8: ## the store on MySQL 8 with its own certificate (root, micromamba)
 	DSV_TEST_MYSQL8=1 $(GOTEST) -count=1 $(TESTFLAGS) -run MySQL8 ./internal/store/drivers
 
 .PHONY: test-keycloak
-test-keycloak: ## single sign-on with a real Keycloak, for dsvctl and the console (JDK 17, Maven, Node.js 20, Chromium)
+test-keycloak: ## single sign-on with a real Keycloak, for dsvctl and the console (JDK 25, Maven, Node.js 26, Chromium)
 	tests/interop/keycloak/run.sh
 
 .PHONY: test-spire
@@ -309,11 +309,11 @@ bench: ## five processes and a real Kafka broker: the native API beside two base
 	go run ./tests/bench
 
 .PHONY: bench-peer
-bench-peer: ## DSV and a real OpenBao in turn, as ratios (JDK 17, Maven, pip); BENCHFLAGS=-h lists the options
+bench-peer: ## DSV and a real OpenBao in turn, as ratios (JDK 25, Maven, pip); BENCHFLAGS=-h lists the options
 	tests/bench/peer/run.sh $(BENCHFLAGS)
 
 .PHONY: bench-scale
-bench-scale: ## rates and memory with up to a million secrets, an idle node, and dsvctl run (JDK 17, Maven)
+bench-scale: ## rates and memory with up to a million secrets, an idle node, and dsvctl run (JDK 25, Maven)
 	go run ./tests/bench/peer -scale 100000,1000000 $(BENCHFLAGS)
 
 .PHONY: bench-start

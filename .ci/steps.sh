@@ -7,6 +7,7 @@
 # Both run as root on Debian, with Go, git, make and micromamba. They install the other programs that they need.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+source tests/kit/once.sh
 
 names=()
 declare -A commands in_background
@@ -14,11 +15,8 @@ declare -A commands in_background
 declare -A packages=(
 	[curl]=curl
 	[gcc]='gcc libc6-dev' # for the race detector
-	[javac]=default-jdk-headless
 	[mkfs.ext4]=e2fsprogs
 	[mvn]=maven
-	[npm]='nodejs npm'
-	[pip]=python3-pip
 	[systemd-sysusers]=systemd
 	[zsh]=zsh
 )
@@ -51,6 +49,33 @@ install_programs() {
 	apt-get update -qq
 	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends --no-upgrade "${missing[@]}" >/dev/null
 	has promtool || unpack_prometheus "$unpacked"
+}
+
+# is_at_least PROGRAM VERSION reports whether a program is installed, in that version or a later one.
+is_at_least() {
+	local found
+	has "$1" || return 1
+	found=$("$1" --version | grep -m 1 -oE '[0-9]+([.][0-9]+)*')
+	printf '%s\n' "$2" "$found" | sort --check=quiet --version-sort
+}
+
+# install_language PROGRAM VERSION PACKAGE takes a language from conda-forge if the machine has only an older one.
+install_language() {
+	local tools=$PWD/.build/languages
+	is_at_least "$1" "$2" && return
+	once "$3" micromamba create --quiet --yes --prefix "$tools/$3" -c conda-forge "$3=$2"
+	export PATH=$tools/$3/bin:$PATH
+}
+
+install_languages() {
+	local jdk_authorities=.build/languages/openjdk/lib/jvm/lib/security/cacerts system_authorities=/etc/ssl/certs/java/cacerts
+	install_language javac 25 openjdk
+	install_language node 26 nodejs
+	install_language python3 3.15 python
+	# That JDK must trust what the machine trusts, or Maven could not reach a private mirror.
+	if [ -e "$jdk_authorities" ] && [ -e "$system_authorities" ]; then
+		ln -sf "$system_authorities" "$jdk_authorities"
+	fi
 }
 
 # unpack_prometheus does not install the package, because that would start a server.
@@ -128,6 +153,7 @@ main() {
 		chosen+=" $(matching "$pattern")"
 	done
 	install_programs
+	install_languages
 
 	export DSV_TEST_STRICT=1 # A test that lacks a program fails: see tests/kit/need.
 	export AWS_EC2_METADATA_DISABLED=true

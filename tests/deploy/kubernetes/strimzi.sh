@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks the resources of docs/install/strimzi.md against Strimzi's CRDs, in a real API server, as root on Debian.
+# Checks the resources of docs/install/strimzi.md against Strimzi's CRDs, in a real API server, as root on Debian with JDK 25.
 # Strimzi's own generator makes the CRDs from its jars on Maven Central. Its operator does not run.
 set -euo pipefail
 . "$(dirname "$0")/lib.sh"
@@ -7,8 +7,7 @@ install_tools
 
 model=io.strimzi.api.kafka.model
 mvn -q -B -f "$repo/tests/deploy/kubernetes/strimzi.pom.xml" dependency:copy-dependencies "-DoutputDirectory=$work/jars"
-micromamba create -qy -p "$work/jdk" -c conda-forge openjdk=21 # Strimzi needs a newer Java than Debian 12 has.
-jdk/bin/java -cp 'jars/*' io.strimzi.crdgenerator.CrdGenerator --target-kube 1.16+ --crd-api-version v1 --api-versions v1 --storage-version v1 \
+java -cp 'jars/*' io.strimzi.crdgenerator.CrdGenerator --target-kube 1.16+ --crd-api-version v1 --api-versions v1 --storage-version v1 \
 	--yaml $model.kafka.Kafka=crds/kafka.yaml $model.nodepool.KafkaNodePool=crds/pool.yaml $model.user.KafkaUser=crds/user.yaml
 
 power_on
@@ -27,7 +26,7 @@ step "a wrong field or value does not"
 
 # The schemas allow any option, and the operator drops the forbidden ones with a mere warning.
 step "Strimzi forbids none of the brokers' options"
-constant() { jdk/bin/javap -constants -cp 'jars/*' $model.kafka.KafkaClusterSpec | sed -n "s/.* $1 = \"\(.*\)\";/\1/p" | tr -d ' ' | tr , '\n' | grep .; }
+constant() { javap -constants -cp 'jars/*' $model.kafka.KafkaClusterSpec | sed -n "s/.* $1 = \"\(.*\)\";/\1/p" | tr -d ' ' | tr , '\n' | grep .; }
 constant FORBIDDEN_PREFIXES | sed 's/[.]/[.]/g; s/^/^/' >prefixes
 constant FORBIDDEN_PREFIX_EXCEPTIONS >exceptions
 forbidden() { grep -f prefixes | grep -vxFf exceptions || true; }

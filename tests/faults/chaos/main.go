@@ -32,7 +32,7 @@ var (
 	only    = flag.String("faults", "", "kinds of faults, with commas; none is all that the cluster allows")
 	flips   = flag.Int("flips", 0, "only damage files, until so many single bits are flipped")
 	clients = flag.Int("clients", 20, "that ask at the same time")
-	brokers = flag.Int("kafka", 0, "brokers of a real Apache Kafka (JDK 17, Maven); 0 is the embedded broker")
+	brokers = flag.Int("kafka", 0, "brokers of a real Apache Kafka (JDK 25, Maven); 0 is the embedded broker")
 	disks   = flag.Bool("disks", false, "give each node a small disk of its own, to be filled and frozen (loop devices)")
 	repro   = flag.String("repro", "", "folder of a failed run, whose plan is played again")
 

@@ -26,7 +26,7 @@ const (
 	reliance = "it rests on the Kafka service that acknowledged writes survive a power cut of all brokers"
 )
 
-var managed = flag.Bool("managed", false, "run TestManaged, which needs JDK 17 and Maven")
+var managed = flag.Bool("managed", false, "run TestManaged, which needs JDK 25 and Maven")
 
 // service is an Apache Kafka that is set up like a managed one. It refuses settings, compresses all that it stores,
 // and accepts only the JWTs of one provider, for sessions of a few seconds.

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Follows docs/guide/single-sign-on.md with a real Keycloak, five real nodes and Chromium. It needs JDK 17, Maven and
-# Node.js 20 with npm. CHROMIUM names the browser; root on Debian installs a missing one.
+# Follows docs/guide/single-sign-on.md with a real Keycloak, five real nodes and Chromium. It needs JDK 25, Maven and
+# Node.js 26 with npm. CHROMIUM names the browser; root on Debian installs a missing one.
 set -eu
 cd "$(dirname "$0")/../../.."
 version=26.4.7

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Checks the types and the format of the console, and drives it in Chromium. Arguments go to node, such as
 # --test-name-pattern=audit. "format" alone formats the sources. Screenshots are left in .build/ui/screenshots.
-# It needs Node.js 20 with npm. CHROMIUM names the browser; root on Debian installs a missing one.
+# It needs Node.js 26 with npm. CHROMIUM names the browser; root on Debian installs a missing one.
 set -eu
 cd "$(dirname "$0")/../../.."
 . tests/interop/ui/tools.sh

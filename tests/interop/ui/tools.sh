@@ -1,6 +1,6 @@
 # Installs what harness.mjs and the checks of the console need. Source it from the root of the repository.
 tools=$PWD/.build/ui
-packages="playwright-core@1.64.1 typescript@5.9.3 prettier@3.10.3 axe-core@4.14.1"
+packages="playwright-core@1.66.1 typescript@7.1.2 prettier@3.10.3 axe-core@4.14.2"
 
 if [ "$(cat "$tools/.installed" 2>/dev/null)" != "$packages" ]; then
 	# shellcheck disable=SC2086

@@ -17,14 +17,14 @@ const PATHS = {
   Clear: CROSS,
 };
 
-/** @param {HTMLElement} element @param {keyof PATHS} verb @param {string} subject */
+/** @param {HTMLElement} element @param {keyof typeof PATHS} verb @param {string} subject */
 export function setIcon(element, verb, subject) {
   element.title = verb;
   element.ariaLabel = `${verb} ${subject}`;
   fill(element, svg("svg", { viewBox: "0 0 20 20", "aria-hidden": "true" }, svg("path", { d: PATHS[verb] })));
 }
 
-/** @param {keyof PATHS} verb @param {string} subject @param {() => unknown} action */
+/** @param {keyof typeof PATHS} verb @param {string} subject @param {() => unknown} action */
 export function iconButton(verb, subject, action) {
   const element = button("", action, "icon");
   setIcon(element, verb, subject);

@@ -10,7 +10,7 @@
     <dependency>
       <groupId>io.github.jopenlibs</groupId>
       <artifactId>vault-java-driver</artifactId>
-      <version>6.2.0</version>
+      <version>7.0.0</version>
     </dependency>
   </dependencies>
 </project>
