@@ -14,7 +14,7 @@ import (
 // Level is the highest level of records that this version of DSV understands. A record's version
 // is its level, and it counts only after a CONFIG that has this level or a higher one. Until then
 // it is void on every node, whether or not the node understands it. See doc.go.
-const Level = 8
+const Level = 9
 
 // ErrTooOld stops a node before it applies a CONFIG of a level above Level.
 var ErrTooOld = errors.New("this version of DSV is too old")
