@@ -3,7 +3,13 @@ package dotenv
 import (
 	"slices"
 	"strings"
+	"unicode"
+
+	"github.com/dsvault/dsv"
 )
+
+// AllowLoaderLabel, with the value "true", lets @all of Vault's API give a secret although [MayBecomeLoader].
+const AllowLoaderLabel = "dsv.allow-loader"
 
 // loaderVariables are the environment variables that make a program, a shell or a language runtime load or run other code.
 // Someone who may write a secret must not get a shell through them, nor a token through DSV_ADDR.
@@ -33,3 +39,18 @@ func IsLoaderVariable(name, system string) bool {
 	return slices.Contains(strings.Fields(names), name) ||
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(upper, p) })
 }
+
+// MayBecomeLoader reports whether a client of Vault's API may turn a secret into a loader variable. The client's system
+// is unknown, and vault-action writes a name in capitals and drops its punctuation, so that pa-th becomes PATH.
+func MayBecomeLoader(key string) bool {
+	name := strings.Map(func(r rune) rune {
+		if r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) {
+			return r
+		}
+		return -1
+	}, dsv.Unescape(key))
+	return IsLoaderVariable(name, "windows")
+}
+
+// AllowsLoader reports whether the labels of a secret have [AllowLoaderLabel].
+func AllowsLoader(labels dsv.Labels) bool { return labels.Get(AllowLoaderLabel) == "true" }

@@ -3,8 +3,6 @@ package vault
 import (
 	"bytes"
 	"net/http"
-	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
@@ -171,7 +169,7 @@ func (c *call) viewEntry(env gateway.Environment) ([]byte, error) {
 		if warning, isWrapped := dotenv.WrappedWarning(secret.Found); isWrapped {
 			c.warn(warning)
 		}
-		if mayBecomeLoader(name) {
+		if dotenv.MayBecomeLoader(secret.Key) {
 			c.warn(path.String() + " can make programs run other code, or give away their token, if it becomes a variable. " +
 				"Unless that is meant, delete it.")
 		}
@@ -183,18 +181,6 @@ func (c *call) viewEntry(env gateway.Environment) ([]byte, error) {
 		}
 	}
 	return entry.marshal(), nil
-}
-
-// mayBecomeLoader reports whether a client may turn a field into a variable that dsvctl run refuses. The client's system
-// is unknown, and vault-action writes a name in capitals and drops its punctuation, so that pa-th becomes PATH.
-func mayBecomeLoader(field string) bool {
-	name := strings.Map(func(r rune) rune {
-		if r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) {
-			return r
-		}
-		return -1
-	}, field)
-	return dotenv.IsLoaderVariable(name, "windows")
 }
 
 // isText reports whether both a JSON string and an environment variable can hold b.
