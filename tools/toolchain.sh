@@ -9,7 +9,7 @@
 set -eu
 
 # These are the first releases with the fixes in each series of Go, in ascending order. All later series have them.
-patched="1.27.3"
+patched="1.27.5"
 fallback=go${patched%% *}
 
 # is_patched VERSION takes a release candidate or a development build for one without the fixes.

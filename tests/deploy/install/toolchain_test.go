@@ -31,16 +31,16 @@ func withGo(t *testing.T, version string) shell {
 }
 
 func TestReleasesReplaceAnUnpatchedGo(t *testing.T) {
-	for _, version := range []string{"go1.26.20", "go1.27.2", "go1.28rc1", "go1.28-devel_0123abc"} {
+	for _, version := range []string{"go1.26.20", "go1.27.4", "go1.28rc1", "go1.28-devel_0123abc"} {
 		sh := withGo(t, version)
-		sh.fails("go runs as go1.27.3", "tools/dist/dist.sh", t.TempDir())
-		sh.fails("go runs as go1.27.3", "tools/vulncheck.sh")
+		sh.fails("go runs as go1.27.5", "tools/dist/dist.sh", t.TempDir())
+		sh.fails("go runs as go1.27.5", "tools/vulncheck.sh")
 		sh.fails(version+" lacks security fixes", "tools/dist/build.sh", t.TempDir())
 	}
 }
 
 func TestReleasesKeepAPatchedGo(t *testing.T) {
-	for _, version := range []string{"go1.27.3", "go1.27.11-X:nodwarf5", "go1.28.0"} {
+	for _, version := range []string{"go1.27.5", "go1.27.11-X:nodwarf5", "go1.28.0"} {
 		sh := withGo(t, version)
 		sh.fails("go runs as local", "tools/dist/dist.sh", t.TempDir())
 		sh.fails("go runs as local", "tools/vulncheck.sh")
