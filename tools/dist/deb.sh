@@ -13,6 +13,8 @@ install -d "$root/DEBIAN"
 install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvctl"
 install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
 install -D -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
+install -D -m 0644 tools/dist/needrestart.conf "$root/etc/needrestart/conf.d/dsv.conf"
+echo /etc/needrestart/conf.d/dsv.conf >"$root/DEBIAN/conffiles"
 install -m 0755 tools/dist/postinst "$root/DEBIAN/"
 sed "s/@VERSION@/$version/; s/@ARCH@/$3/; s/@LEVEL@/${level:?}/" tools/dist/control >"$root/DEBIAN/control"
 dpkg-deb --root-owner-group --build "$root" "$4"

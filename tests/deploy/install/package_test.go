@@ -32,6 +32,7 @@ func TestRelease(t *testing.T) {
 		shell{t: t, dir: root}.run("dpkg", "--extract", deb, root)
 		checkUnpacked(t, filepath.Join(root, "usr/bin"), filepath.Join(root, "usr/share/doc/dsv"))
 		for _, name := range []string{
+			"etc/needrestart/conf.d/dsv.conf",
 			"lib/systemd/system/dsvnode.service",
 			"lib/systemd/system/dsv-unseal@.service",
 			"usr/lib/sysusers.d/dsv.conf",

@@ -72,6 +72,17 @@ install_cluster() {
 		within 60 has_restarted $unit
 		within 120 dsvctl status
 	done
+
+	step "an apt run restarts neither, although needrestart restarts the other services unasked, as on Ubuntu"
+	echo '$nrconf{restart} = "a";' >/etc/needrestart/conf.d/automatic.conf
+	local ours others
+	ours=$(property dsvnode InvocationID)$(property dsvkeeper InvocationID)
+	others=$(property other-n2 InvocationID)
+	echo '$nrconf{override_rc}{qr(^other-(?!n2))} = 0;' >>/etc/needrestart/conf.d/automatic.conf
+	DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --reinstall ./dsv.deb >/dev/null
+	[ "$(property other-n2 InvocationID)" != "$others" ]
+	[ "$(property dsvnode InvocationID)$(property dsvkeeper InvocationID)" = "$ours" ]
+	within 120 dsvctl status
 }
 
 check_export() {

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../../.."
 . tests/kit/within.sh
 . tests/deploy/systemd/containers.sh
 
-unpack_system "$work/root"
+unpack_system "$work/root" apt,needrestart
 DPKG_DEB_COMPRESSOR_TYPE=none tools/dist/deb.sh "$work/deb" bin "$(dpkg --print-architecture)" "$work/root/root/dsv.deb"
 cp tests/deploy/systemd/guest.sh tests/kit/within.sh "$work/root/root"
 
