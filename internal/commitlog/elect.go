@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
@@ -21,6 +22,8 @@ var (
 	ErrForked = errors.New("the brokers have different records, and nothing proves which of them count")
 	// ErrWrongLeader means that Kafka has elected a broker that may lack committed records.
 	ErrWrongLeader = errors.New("the chosen broker failed during the election, and Kafka took one that may lack records")
+	// ErrMayNotElect means that Kafka's ACLs do not allow an election.
+	ErrMayNotElect = errors.New("an election needs Alter on Kafka's cluster, which no ACL allows this login")
 )
 
 // Election is the choice of a partition's leader.
@@ -59,7 +62,17 @@ func (a *Admin) Elect(ctx context.Context, newest bool, elected func(Election)) 
 }
 
 func isRefusal(err error) bool {
-	return errors.Is(err, ErrNotDurable) || errors.Is(err, ErrForked) || errors.Is(err, ErrWrongLeader)
+	return slices.ContainsFunc([]error{ErrNotDurable, ErrForked, ErrWrongLeader, ErrMayNotElect}, func(refusal error) bool {
+		return errors.Is(err, refusal)
+	})
+}
+
+// alterError names the right that a request of the election has lacked.
+func alterError(err error) error {
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return ErrMayNotElect
+	}
+	return err
 }
 
 type topicPartition struct {
@@ -210,7 +223,7 @@ func (e *elector) prefer(ctx context.Context, p kadm.PartitionDetail, broker int
 	var request kadm.AlterPartitionAssignmentsReq
 	request.Assign(p.Topic, p.Partition, append([]int32{broker}, others...))
 	responses, err := kadm.NewClient(e.client).AlterPartitionAssignments(ctx, request)
-	return cmp.Or(err, responses.Error())
+	return alterError(cmp.Or(err, responses.Error()))
 }
 
 // electFirst has Kafka elect the first running replica, whether it is in sync or not. Kafka refuses if the partition
@@ -219,5 +232,5 @@ func (e *elector) electFirst(ctx context.Context, p kadm.PartitionDetail) error 
 	var set kadm.TopicsSet
 	set.Add(p.Topic, p.Partition)
 	results, err := kadm.NewClient(e.client).ElectLeaders(ctx, kadm.ElectLiveReplica, set)
-	return cmp.Or(err, results[p.Topic][p.Partition].Err)
+	return alterError(cmp.Or(err, results[p.Topic][p.Partition].Err))
 }

@@ -1,9 +1,17 @@
 package commitlog
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
 // modelLog is a broker's log, as the leader epoch of each record.
@@ -108,5 +116,30 @@ func TestAProvenLeaderHasEveryCommittedRecord(t *testing.T) {
 	// The last number shows why the later epoch counts as no proof.
 	if forks == 0 || refused == 0 || wrongByEpoch == 0 {
 		t.Errorf("the histories lack a case: %d proven forks, %d right guesses, %d wrong guesses", forks, refused, wrongByEpoch)
+	}
+}
+
+func TestAnElectionWithoutAlterIsNotRepeated(t *testing.T) {
+	kafka := crypt.Must(kfake.NewCluster(kfake.NumBrokers(1)))
+	defer kafka.Close()
+	kafka.Control(func(request kmsg.Request) (kmsg.Response, error, bool) {
+		kafka.KeepControl()
+		switch response := request.ResponseKind().(type) {
+		case *kmsg.ElectLeadersResponse:
+			response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+			return response, nil, true
+		case *kmsg.AlterPartitionAssignmentsResponse:
+			response.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+			return response, nil, true
+		}
+		return nil, nil, false
+	})
+	admin := crypt.Must(NewAdmin(Config{Brokers: kafka.ListenAddrs(), Cluster: "prod"}))
+	defer admin.Close()
+	e, p := elector{Admin: admin}, kadm.PartitionDetail{Topic: "prod.log", Replicas: []int32{0, 1, 2}}
+	for _, err := range []error{e.prefer(t.Context(), p, 1), e.electFirst(t.Context(), p)} {
+		if !errors.Is(err, ErrMayNotElect) || !isRefusal(err) {
+			t.Errorf("got %v, want a refusal that names the right", err)
+		}
 	}
 }

@@ -48,6 +48,9 @@ func electionError(err error) error {
 		return refusal("Start the missing broker. If it cannot come back, add --newest: " + runbook)
 	case errors.Is(err, commitlog.ErrNotDurable):
 		return refusal("Only the missing broker is sure to have all records, so start it: " + runbook)
+	case errors.Is(err, commitlog.ErrMayNotElect):
+		return dsv.E(dsv.KindDenied, dsv.CodeDenied,
+			fmt.Sprintf("%v. Use a login that has this right, and never give it to the nodes: see docs/install/kafka.md#acls", err))
 	case errors.Is(err, commitlog.ErrWrongLeader):
 		return refusal("Keep all nodes running, and see docs/runbooks/log-lost.md")
 	}
