@@ -19,6 +19,23 @@ type SSH string
 // DefaultSSH asks no questions, because several machines are reached at once.
 const DefaultSSH SSH = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 
+// sharing has the options with which OpenSSH keeps a connection for the next command, and notices when it is dead.
+const sharing = " -o ControlMaster=auto -o ControlPersist=10 -o ServerAliveInterval=10 -o ControlPath="
+
+// IsOpenSSH reports whether the command takes the options of OpenSSH.
+func (s SSH) IsOpenSSH() bool { return s == "ssh" || strings.HasPrefix(string(s), "ssh ") }
+
+// Sharing returns a command of OpenSSH that logs in to each machine once, since firewalls such as ufw limit the rate of
+// logins. Its sockets go into a private folder, whose name must be short and need no quotes. The user's own options
+// come first, and so win.
+func (s SSH) Sharing(folder string) SSH { return s + SSH(sharing+folder+"/%C") }
+
+// AsGiven undoes Sharing.
+func (s SSH) AsGiven() SSH {
+	given, _, _ := strings.Cut(string(s), sharing)
+	return SSH(given)
+}
+
 const (
 	remoteTime = 3 * time.Minute
 	maxOutput  = 1 << 20

@@ -24,9 +24,18 @@ import (
 // SSHFlag adds --ssh to c. The function that it returns gives the SSH command to use.
 func SSHFlag(a *cmdutil.App, c *cobra.Command) func() machine.SSH {
 	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
-	return func() machine.SSH {
-		return cmp.Or(machine.SSH(*given), machine.SSH(a.Getenv("DSV_SSH")), machine.DefaultSSH)
-	}
+	return sync.OnceValue(func() machine.SSH {
+		ssh := cmp.Or(machine.SSH(*given), machine.SSH(a.Getenv("DSV_SSH")), machine.DefaultSSH)
+		if !ssh.IsOpenSSH() {
+			return ssh
+		}
+		sockets, err := os.MkdirTemp("/tmp", "dsvctl-ssh") // TMPDIR may be too long for the name of a socket.
+		if err != nil {
+			return ssh // Each step then logs in by itself.
+		}
+		cobra.OnFinalize(func() { _ = os.RemoveAll(sockets) })
+		return ssh.Sharing(sockets)
+	})
 }
 
 // ThisMachine returns the machine below root, which reports its steps on standard output.
@@ -85,8 +94,8 @@ func (d Delivery) advice(failed []string) string {
 	}
 	slices.Sort(failed)
 	retry := append([]string{d.Retry}, d.Flags...)
-	if d.SSH != machine.DefaultSSH {
-		retry = append(retry, "--ssh", setup.ShellWord(string(d.SSH)))
+	if ssh := d.SSH.AsGiven(); ssh != machine.DefaultSSH {
+		retry = append(retry, "--ssh", setup.ShellWord(string(ssh)))
 	}
 	return "run: " + strings.Join(append(retry, failed...), " ")
 }
