@@ -61,6 +61,7 @@ require (
 	lukechampine.com/blake3 v1.5.3
 	modernc.org/sqlite v1.64.0
 	mvdan.cc/sh/v3 v3.15.0
+	pault.ag/go/debian v0.21.4
 	pgregory.net/rapid v1.3.0
 )
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/ulikunitz/xz"
+	"pault.ag/go/debian/version"
 
 	"github.com/dsvault/dsv"
 )
@@ -50,6 +51,13 @@ type Package struct {
 // Fits reports whether a machine of a Debian architecture can install the package.
 func (p Package) Fits(architecture string) bool {
 	return p.Architecture == anyArchitecture || p.Architecture == architecture
+}
+
+// IsOlderThan reports whether dpkg sorts the package before a version. It is false if either is malformed.
+func (p Package) IsOlderThan(other string) bool {
+	own, ownErr := version.Parse(p.Version)
+	later, laterErr := version.Parse(other)
+	return ownErr == nil && laterErr == nil && version.Compare(own, later) < 0
 }
 
 // LacksBackupJob reports whether a package dsv is of a release before the backup jobs of `dsvctl install`.

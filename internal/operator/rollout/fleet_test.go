@@ -54,6 +54,7 @@ type fleetHost struct {
 	uploads   map[string]string
 	processes map[bundle.Role]*fleetProcess
 	backupJob string
+	isOff     bool
 }
 
 type fleetProcess struct {
@@ -109,7 +110,7 @@ func (f *fleet) update(version string) *Update {
 		defer f.mu.Unlock()
 		f.said += fmt.Sprintf(format+"\n", a...)
 	}
-	u := &Update{Rollout: r, Directory: f, Installer: f, Doctor: f, AskNodes: f.askNodes, InstallFiles: f.installFiles}
+	u := &Update{Rollout: r, Directory: f, Installer: f, Doctor: f, AskNodes: f.askNodes, InstallFiles: f.installFiles, KeepersNeeded: 2}
 	u.Packages = []deb.Package{
 		{Name: deb.DSV, Version: version, Architecture: "amd64", Level: 7},
 		{Name: deb.Kafka, Version: version, Architecture: "all"},
@@ -118,7 +119,7 @@ func (f *fleet) update(version string) *Update {
 	u.PushCertificates = f.pushCertificates
 	r.AwaitHealthy = func(ctx context.Context) error { return u.awaitSettled(ctx, "") }
 	for _, m := range f.dir.Machines() {
-		u.Hosts = append(u.Hosts, Host{Name: m.Host, RunsDSV: true})
+		u.Hosts = append(u.Hosts, Host{Name: m.Host, RunsDSV: true, Node: m.Node()})
 		if m.BrokerID() != 0 {
 			r.Brokers = append(r.Brokers, Broker{ID: m.BrokerID(), Host: m.Host, Address: m.Host + ":9094"})
 		}
@@ -171,6 +172,9 @@ func (f *fleet) RenewAging() error                   { return f.dir.RenewAging()
 func (f *fleet) Survey(_ context.Context, host string) (machine.State, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.hosts[host].isOff {
+		return machine.State{}, errors.New("no route to host")
+	}
 	now := time.Now()
 	state := machine.State{Asked: now, Clock: now, Answered: now, Architecture: "amd64", Packages: maps.Clone(f.hosts[host].packages)}
 	state.BackupJob = f.hosts[host].backupJob
@@ -256,7 +260,7 @@ func (f *fleet) Restart(_ context.Context, host string, role bundle.Role) error 
 	p := f.hosts[host].processes[role]
 	serves := p.isBack(time.Now()) && (role != bundle.Broker || p.isTrusted())
 	f.each(func(otherHost string, otherRole bundle.Role, other *fleetProcess) {
-		if serves && !other.isBack(time.Now()) {
+		if serves && !other.isBack(time.Now()) && !f.hosts[otherHost].isOff {
 			f.t.Errorf("the %s on %s was stopped while the %s on %s was down", role, host, otherRole, otherHost)
 		}
 	})
@@ -278,21 +282,27 @@ func (f *fleet) shown(_ context.Context, address string) ([]*x509.Certificate, e
 func (f *fleet) askNodes(context.Context) Views {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	status := dsv.Status{State: dsv.Healthy, Level: f.level, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}
+	status := dsv.Status{State: dsv.Healthy, Level: f.level, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}, Margin: 2}
+	status.Log.Available = true
 	polled := time.Now().Truncate(keeperPollTime)
 	var views Views
 	for i := 1; i <= 5; i++ {
 		h, id := f.hosts[fmt.Sprint("m", i)], dsv.NodeID(fmt.Sprint("n", i))
-		view := View{Node: id}
+		view, member := View{Node: id}, dsv.MemberStatus{Node: id, MustRun: f.mustRun, Whole: true}
+		if h.isOff && h.processes[bundle.Node].stopped {
+			member.State = "dead"
+		}
 		if !h.processes[bundle.Node].isBack(time.Now()) {
 			status.State, status.Why = dsv.Degraded, []string{string(id) + " does not answer"}
 			view.Err = errors.New("connection refused")
+			member.Whole = false
+			status.Margin--
 		}
 		views = append(views, view)
-		status.Members = append(status.Members, dsv.MemberStatus{Node: id, MustRun: f.mustRun})
+		status.Members = append(status.Members, member)
 		if k := h.processes[bundle.Keeper]; k != nil {
 			holds := k.isBack(polled) || !k.started.Before(polled)
-			status.Keepers = append(status.Keepers, dsv.KeeperStatus{Keeper: id, Reachable: true, Holds: holds, LastSeen: dsv.Time{Time: polled}})
+			status.Keepers = append(status.Keepers, dsv.KeeperStatus{Keeper: id, Reachable: !k.stopped, Holds: holds, LastSeen: dsv.Time{Time: polled}})
 		}
 	}
 	for i := range views {

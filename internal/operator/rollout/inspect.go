@@ -96,7 +96,7 @@ func (u *Update) inspect(ctx context.Context) ([]*target, error) {
 }
 
 // surveyHosts returns the machines with the packages that they lack. It leaves out those that have only a broker
-// which the operator runs.
+// which the operator runs, and one that is off during a rollback.
 func (u *Update) surveyHosts(ctx context.Context) ([]*target, error) {
 	all := lists.Map(u.Hosts, func(h Host) *target { return &target{host: h.Name} })
 	errs := make([]error, len(all))
@@ -106,6 +106,7 @@ func (u *Update) surveyHosts(ctx context.Context) ([]*target, error) {
 
 	var targets []*target
 	var faults []string
+	var silent Host
 	for i, t := range all {
 		t.hasBroker = u.namesBrokerOn(t.host) && (givesKafka || t.state.Packages[deb.Kafka] != "")
 		mayHaveBroker := t.hasBroker || anyHasKafka && errs[i] != nil
@@ -113,18 +114,23 @@ func (u *Update) surveyHosts(ctx context.Context) ([]*target, error) {
 		case !u.Hosts[i].RunsDSV && !mayHaveBroker:
 		case errs[i] != nil:
 			faults = append(faults, fmt.Sprintf("%s: %v", t.host, errs[i]))
+			silent = u.Hosts[i]
 		default:
 			targets = append(targets, t)
 		}
 	}
-	if len(faults) > 0 {
+	unfit := onAll(targets, u.choosePackages)
+	u.absent = nil
+	if len(faults) == 1 && u.mayLeaveOut(ctx, silent, targets) {
+		u.absent = &silent
+	} else if len(faults) > 0 {
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, nothingChanged+strings.Join(faults, "\n"))
 	}
 	if givesKafka && len(u.Brokers) == 0 {
 		u.Printf("The package %s is not used, because this cluster's brokers do not use the cluster's certificates.", deb.Kafka)
 	}
-	if err := onAll(targets, u.choosePackages); err != nil {
-		return nil, refuse("%v", err)
+	if unfit != nil {
+		return nil, refuse("%v", unfit)
 	}
 	return targets, nil
 }

@@ -91,7 +91,7 @@ func (vs Views) checkKeepersSeenSince(earlier Views) error {
 	for i, v := range vs {
 		for _, k := range v.Keepers {
 			isSameSighting := func(old dsv.KeeperStatus) bool { return old.Keeper == k.Keeper && old.LastSeen.Equal(k.LastSeen.Time) }
-			if slices.ContainsFunc(earlier[i].Keepers, isSameSighting) {
+			if k.Reachable && slices.ContainsFunc(earlier[i].Keepers, isSameSighting) {
 				return fmt.Errorf("%s has not asked keeper %s lately", v.Node, k.Keeper)
 			}
 		}
@@ -164,6 +164,9 @@ func (u *Update) awaitSettled(ctx context.Context, stopping dsv.NodeID) error {
 	for {
 		now := u.AskNodes(ctx)
 		err := cmp.Or(now.CheckHealthy(), now.checkKeepers(), now.checkMayStop(stopping))
+		if u.absent != nil {
+			err = now.checkWithout(*u.absent, u.KeepersNeeded)
+		}
 		switch {
 		case err != nil:
 			goodSince = nil

@@ -47,9 +47,12 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 		}
 	}
 	p.addCheck("check the machines", p.checkMachines)
-	if u.Stage == setup.InService {
+	switch {
+	case u.absent != nil:
+		p.planWithoutMachine()
+	case u.Stage == setup.InService:
 		p.planInService()
-	} else {
+	default:
 		p.planCreation()
 	}
 	return p.steps, nil
@@ -147,7 +150,8 @@ func (p *planner) planRestarts(role bundle.Role) {
 		}
 		p.prepare(pr)
 		text := fmt.Sprintf("%s: restart %s (%s)", pr.on.host, pr.Who(), strings.Join(pr.reasons, ", "))
-		if role == bundle.Node && p.views.writesNeedAllNodes() || role == bundle.Broker && len(p.Brokers) == 1 {
+		lacksSpareNode := p.views.writesNeedAllNodes() || p.absent != nil && p.absent.Node != ""
+		if role == bundle.Node && lacksSpareNode || role == bundle.Broker && len(p.Brokers) == 1 {
 			text += "; writes pause meanwhile"
 		}
 		p.addLocked(text, func(ctx context.Context) error { return p.restart(ctx, pr) })

@@ -50,6 +50,8 @@ type Host struct {
 	Name string
 	// RunsDSV is false if the machine has only a broker.
 	RunsDSV bool
+	// Node is "" if the machine has none.
+	Node dsv.NodeID
 }
 
 // Update brings machines to the state of the cluster directory and of some packages.
@@ -67,6 +69,8 @@ type Update struct {
 	// RestartAll also restarts the processes for which nothing has changed.
 	RestartAll bool
 	DryRun     bool
+	// KeepersNeeded is the number of keepers that unseal a node.
+	KeepersNeeded int
 
 	Directory Directory
 	Installer Installer
@@ -76,6 +80,9 @@ type Update struct {
 	InstallFiles func(ctx context.Context, host string, replace []string) error
 	// PushCertificates sends hosts their certificates, and waits until the nodes and keepers use them.
 	PushCertificates func(ctx context.Context, hosts []string) error
+
+	// absent is the machine that a rollback leaves out, or nil.
+	absent *Host
 }
 
 // step is one line of the plan.
@@ -119,6 +126,9 @@ func (u *Update) Run(ctx context.Context) error {
 		if err := s.run(ctx); err != nil {
 			return u.stop(ctx, steps, i, err)
 		}
+	}
+	if u.absent != nil {
+		return u.leftOut()
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func (s Site) Update(machines []setup.Machine, named bool, packageFiles []string
 	}
 	hosts := lists.FilterMap(s.Dir.Machines(), func(m setup.Machine) (rollout.Host, bool) {
 		onlyBroker := !m.RunsDSV() && s.Dir.CompromiseMarkOf(m) == ""
-		return rollout.Host{Name: m.Host, RunsDSV: m.RunsDSV()}, slices.Contains(HostsOf(machines), m.Host) || !named && onlyBroker
+		return rollout.Host{Name: m.Host, RunsDSV: m.RunsDSV(), Node: m.Node()}, slices.Contains(HostsOf(machines), m.Host) || !named && onlyBroker
 	})
 	return &rollout.Update{
 		Rollout:          steps,
@@ -146,6 +146,7 @@ func (s Site) Update(machines []setup.Machine, named bool, packageFiles []string
 		Partial:          named,
 		Packages:         packages,
 		Replace:          s.Replace,
+		KeepersNeeded:    s.Dir.Topology.Keepers.Threshold,
 		Directory:        directory{s.Dir},
 		Installer:        s.SSH,
 		Doctor:           doctor.Remote{SSH: s.SSH, Operator: s.Dir.OperatorConfig()},

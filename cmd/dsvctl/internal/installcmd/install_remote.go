@@ -3,10 +3,12 @@ package installcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -83,6 +85,10 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 		err = update.Run(ctx)
 	default:
 		err = in.installFiles(ctx, site, update.Rollout, machines, len(named) > 0)
+	}
+	if errors.Is(err, rollout.ErrMachineLeftOut) {
+		in.app.Note("%v", err)
+		return exit.Error(exit.Degraded)
 	}
 	stage, _ := r.OwnKafka(io.Discard).Stage()
 	startedAll := len(named) == 0 && !in.NoStart && !in.dryRun

@@ -1,0 +1,82 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/operator/bundle"
+	"github.com/dsvault/dsv/internal/operator/deb"
+	"github.com/dsvault/dsv/internal/operator/setup"
+)
+
+// ErrMachineLeftOut ends a rollback that has done all it can while a machine is off.
+var ErrMachineLeftOut = errors.New("the rollback is not complete")
+
+// mayLeaveOut reports whether an update goes on without a machine that does not answer. Only a rollback does, since it
+// cannot wait, and the nodes must miss that machine too.
+func (u *Update) mayLeaveOut(ctx context.Context, silent Host, others []*target) bool {
+	if u.Stage != setup.InService || u.Partial || !isRollback(others) {
+		return false
+	}
+	return silent.Node == "" || u.AskNodes(ctx).isDown(silent.Node)
+}
+
+// isRollback reports whether no machine gets a newer DSV, and one gets an older one or has yet to start it.
+func isRollback(targets []*target) bool {
+	goesBack := false
+	for _, t := range targets {
+		given := t.lacks(deb.DSV)
+		if given != nil && !given.IsOlderThan(t.state.Packages[deb.DSV]) {
+			return false
+		}
+		goesBack = goesBack || given != nil || slices.Contains(t.state.Processes[bundle.Node].Changed, "program")
+	}
+	return goesBack
+}
+
+// planWithoutMachine restarts only the nodes, which costs a pause of the writes at most. A keeper or a broker may have
+// no spare, and so keeps running until the machine is back.
+func (p *planner) planWithoutMachine() {
+	p.Printf("%s is off, and is left out", p.absent.Name)
+	p.planDownProcesses()
+	p.addCheck("check the other nodes", func(ctx context.Context) error { return p.awaitSpare(ctx, bundle.Node, "") })
+	p.planRestarts(bundle.Node)
+}
+
+// leftOut returns the error with which such a plan ends.
+func (u *Update) leftOut() error {
+	return fmt.Errorf("%w: all nodes that run have the package. Run this again when %s is back or replaced, "+
+		"for its processes and for the keepers and brokers", ErrMachineLeftOut, u.absent.Name)
+}
+
+// checkWithout is the check before a node's restart while a machine is off. The other nodes must be in sync, reads
+// must survive the restart, and so many keepers must hold a share that the node can unseal itself.
+func (vs Views) checkWithout(absent Host, keepersNeeded int) error {
+	holds := func(k dsv.KeeperStatus) bool { return k.Reachable && k.Holds }
+	for _, v := range vs {
+		switch {
+		case v.Node == absent.Node:
+			continue
+		case v.Err != nil:
+			return fmt.Errorf("%s gives no status: %w", v.Node, v.Err)
+		case len(v.Alarms) > 0:
+			return fmt.Errorf("%s has an alarm: %s", v.Node, v.Alarms[0])
+		case !v.Log.Available:
+			return fmt.Errorf("%s cannot reach Kafka", v.Node)
+		case v.Margin < 1:
+			return fmt.Errorf("reads need all other nodes while %s is off", absent.Name)
+		case lists.Count(v.Keepers, holds) < keepersNeeded:
+			return fmt.Errorf("too few keepers hold a share of %s to unseal it", v.Node)
+		}
+		for _, m := range v.Members {
+			if m.Node != absent.Node && (m.Sealed || m.Stalled || !m.Whole) {
+				return fmt.Errorf("%s is not in sync", m.Node)
+			}
+		}
+	}
+	return nil
+}
