@@ -57,10 +57,10 @@ mount_root() {
 	echo "$1" >"$work/$1/etc/hostname"
 }
 
-# boot NAME also mounts the shares for the backups: one on each of the first three machines, and all on the workstation.
+# boot NAME also mounts the shares for the backups: one on each machine, and all on the workstation.
 boot() {
 	local share shares=()
-	for share in vault1:site-a vault2:site-b vault3:site-c; do
+	for share in vault1:site-a vault2:site-b vault3:site-c vault4:site-d vault5:site-e; do
 		mkdir -p "$work/${share#*:}"
 		case $1 in
 		"${share%:*}") shares+=("--bind=$work/${share#*:}:/mnt/${share#*:}") ;;

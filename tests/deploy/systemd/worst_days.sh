@@ -114,14 +114,19 @@ snapshots() {
 }
 
 # The loads so far end before the last backups, so the restore must bring back all of them. Another writes until the
-# disaster. The power fails once more while the restore waits for the custodians.
+# disaster. The last set is made while vault2 is off, and the place of n5 is lost with the machines.
+# The power fails once more while the restore waits for the custodians.
 everything_lost() {
 	play stop_load
 	play check_loads
 	play start_load
-	play back_up
-	cut_power "${machines[@]}"
+	play back_up "${machines[@]}"
+	play make_token_to_keep
+	cut_power vault2
+	play back_up vault1 vault3 vault4
+	cut_power vault1 vault3 vault4 vault5
 	play abandon_load
+	find "$work/site-e" -mindepth 1 -delete
 	for name in "${machines[@]}"; do
 		new_disk "$name"
 		umount "$work/$name.disk"
@@ -138,7 +143,7 @@ everything_lost() {
 
 make_system
 make_switch
-make_workstation tests/deploy/systemd/{routine,worst_days}_steps.sh
+make_workstation tests/deploy/systemd/{routine,worst_days,backups}_steps.sh
 add_previous_release
 for name in "${machines[@]}"; do
 	new_disk "$name"

@@ -29,12 +29,8 @@ has_backups() {
 	! grep backup-old status.json && [ -n "$newest" ] && [ "$(date -d "$newest" +%s)" -ge "$1" ]
 }
 
-back_up() {
-	local i
+make_token_to_keep() {
 	dsvctl token create kept --prefix team --verb read --out kept.token --admin-token-file admin.token 2>&1 | cut -d ' ' -f 2 >kept.id
-	for i in 1 2 3; do
-		on "vault$i" 'systemctl start dsv-backup-job@now'
-	done
 }
 
 status_says() {
@@ -187,7 +183,7 @@ keep_newest_records() {
 
 restore_by_the_page() {
 	FINGERPRINT=$(grep -m 1 -oE '[0-9a-f]{64}' alice.key) \
-		bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3" </dev/null
+		bash -ec "$(commands operate/restore.md Restore) --keep-token $(cat kept.id) --trust n1,n2,n3,n4" </dev/null
 }
 
 has_root_key() { { dsvctl unseal new/people/alice.key --check || true; } | grep "$1:8400 *has its root key"; }
@@ -210,9 +206,7 @@ begin_restore() {
 
 	interrupt 'vault1: formatted' restore_by_the_page
 	interrupt 'dsvctl unseal' restore_by_the_page
-	for host in vault4 vault5; do
-		within 60 has_root_key $host
-	done
+	within 60 has_root_key vault5
 }
 
 end_restore() {
@@ -221,7 +215,7 @@ end_restore() {
 	restore=$!
 	within 180 grep 'dsvctl unseal' restored
 	within 60 unseal_with_old_keys
-	within 300 grep 'Still sealed: n4, n5' restored
+	within 300 grep 'Still sealed: n5' restored
 	dsvctl unseal new/people/alice.key
 	dsvctl unseal new/people/bob.key
 	wait $restore || { cat restored && false; }
