@@ -24,12 +24,23 @@ var withoutJSON = map[string]string{
 	"audit export": "always writes JSON lines", "keys rotate": "restarts a node, so it needs real processes",
 }
 
-// irreversible has the commands that can do what cannot be undone, or replace many values.
-var irreversible = []string{
-	"secret destroy", "secret purge", "secret move", "secret copy", "secret import", "secret limits", "ns limits", "mount delete",
-	"role update", "role delete", "issuer delete", "binding delete", "access apply", "token revoke", "protect", "rotate init",
-	"member remove", "member replace", "nodes new-key", "operator replace", "certs authority remove",
-	"log rebuild", "log move", "log upgrade",
+// undoable has the commands that look as if they could do what cannot be undone, and why they need not stop a script.
+// For every other such command, a script must show that it stops without --yes.
+var undoable = map[string]string{
+	"secret undelete": "a delete undoes it", "secret copy": "it adds versions", "env encrypt": "it adds versions", "env edit": "it adds versions",
+	"env render":  "it adds versions",
+	"role update": "another update undoes it", "rotate init": "it only prints statements", "restore": "it overwrites no data",
+	"context add": "context delete undoes it", "context delete": "context add undoes it", "setup": "--forget undoes it",
+	"token revoke": "it must not fail in a leak", "binding delete": "it must not fail in a leak",
+	"secret limits": "another change undoes it", "ns limits": "another change undoes it",
+}
+
+// looksIrreversible reports whether a command asks, or its name or a flag says that it takes something away.
+func looksIrreversible(cmd *cobra.Command) bool {
+	words := []string{"delete", "remove", "destroy", "purge", "prune", "revoke", "replace", "reset", "erase", "wipe", "apply", "move"}
+	return slices.Contains(words, cmd.Name()) || slices.ContainsFunc([]string{"yes", "prune", "purge", "destroy", "reset"}, func(flag string) bool {
+		return cmd.Flag(flag) != nil
+	})
 }
 
 // otherFlagNames are spellings of ideas that have a flag already.
@@ -38,8 +49,9 @@ var otherFlagNames = []string{"names", "include", "exclude", "dialect", "force",
 // TestConventions holds every command to "Commands of dsvctl" in CONTRIBUTING.md.
 func TestConventions(t *testing.T) {
 	root := newRoot(&cmdutil.App{})
-	triedWithJSON := commandsOfScripts(t, root, `^json | -o json`)
-	triedWithColon := commandsOfScripts(t, root, `\w:( |$)`)
+	triedWithJSON := commandsOfScripts(t, root, accepted(`^json | -o json`))
+	triedWithColon := commandsOfScripts(t, root, accepted(`\w:( |$)`))
+	stoppedWithoutYes := commandsOfScripts(t, root, func(_, checks string) bool { return strings.Contains(checks, "give --yes") })
 	takesNamespace := regexp.MustCompile(`\b(NS:?|PREFIX…|PATH)([ )]|\]( |$)|$)`)
 	for _, cmd := range descendants(root) {
 		name := strings.TrimPrefix(cmd.CommandPath(), "dsvctl ")
@@ -57,28 +69,40 @@ func TestConventions(t *testing.T) {
 			if takesNamespace.MatchString(cmd.Use) && name != "secret import" && !triedWithColon[cmd] {
 				t.Error("no script gives it NS: with the colon: add a line to testdata/cluster/conventions.txtar")
 			}
-			asks := slices.Contains(irreversible, name) || cmd.Flag("yes") != nil
-			if y := cmd.Flags().ShorthandLookup("y"); asks && (y == nil || y.Name != "yes") {
-				t.Error("it lacks --yes or -y: see the type question")
+			if looksIrreversible(cmd) && !stoppedWithoutYes[cmd] && undoable[name] == "" {
+				t.Error("no script shows that it stops without --yes: use prompt.Question, and follow a refused line with stderr 'give --yes'")
+			}
+			if y := cmd.Flags().ShorthandLookup("y"); cmd.Flag("yes") != nil && (y == nil || y.Name != "yes") {
+				t.Error("--yes lacks -y")
 			}
 		})
 	}
 }
 
-// commandsOfScripts returns the commands that the scripts run on lines that match a pattern.
-func commandsOfScripts(t *testing.T, root *cobra.Command, pattern string) map[*cobra.Command]bool {
+// scriptStep matches a line of a script, and the lines after it that check its output.
+var scriptStep = regexp.MustCompile(`(.*)\n((?:std(?:out|err) .*\n)*)`)
+
+// accepted selects the lines of a script that match a pattern, and whose command is not refused.
+func accepted(pattern string) func(line, checks string) bool {
+	wanted := regexp.MustCompile(pattern)
+	return func(line, _ string) bool {
+		isRefused := strings.HasPrefix(line, "! exec dsvctl") || strings.HasPrefix(line, "code 1")
+		return !isRefused && wanted.MatchString(line)
+	}
+}
+
+// commandsOfScripts returns the commands that the scripts run on the lines that isWanted selects.
+func commandsOfScripts(t *testing.T, root *cobra.Command, isWanted func(line, checks string) bool) map[*cobra.Command]bool {
 	top, _ := filepath.Glob("testdata/*.txtar") // The patterns are well-formed.
 	nested, _ := filepath.Glob("testdata/*/*.txtar")
-	wanted := regexp.MustCompile(pattern)
 	found := map[*cobra.Command]bool{}
 	for _, file := range append(top, nested...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for line := range strings.SplitSeq(string(text), "\n") {
-			isRefused := strings.HasPrefix(line, "! exec dsvctl") || strings.HasPrefix(line, "code 1")
-			if _, words, runs := strings.Cut(line, "dsvctl "); runs && !isRefused && wanted.MatchString(line) {
+		for _, step := range scriptStep.FindAllStringSubmatch(string(text), -1) {
+			if _, words, runs := strings.Cut(step[1], "dsvctl "); runs && isWanted(step[1], step[2]) {
 				cmd, _, _ := root.Find(strings.Fields(words))
 				found[cmd] = true
 			}

@@ -53,9 +53,9 @@ func TestHistoryOutlastsReplacements(t *testing.T) {
 		readAt(w.IndexOf(old))
 		if i == 1 {
 			w.changeMembers(t, fresh, "add")
-			w.changeMembers(t, "", "remove", string(old))
+			w.changeMembers(t, "", "remove", "--yes", string(old))
 		} else {
-			w.changeMembers(t, fresh, "replace", string(old))
+			w.changeMembers(t, fresh, "replace", "--yes", string(old))
 		}
 		must(t, w.RemoveNode(old))
 		w.client = crypt.Must(w.Client())
@@ -168,7 +168,7 @@ func (w *world) restore(t *testing.T, backups []string) *world {
 		for _, key := range keys[:2] { // The exit code also reports the nodes without a backup.
 			_ = c.Ctl(ctx, "unseal", key, "--cluster", c.Layout().CustodianCluster()).Run()
 		}
-		out, err := c.Ctl(ctx, "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3").CombinedOutput()
+		out, err := c.Ctl(ctx, "log", "rebuild", "--yes", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3").CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}

@@ -413,7 +413,7 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	// The command fails while a node still reads its backup. Nodes write records of their own, such as checkpoints, so
 	// even the backups of an idle cluster may differ, and need --trust.
 	eventually(t, func() error {
-		_, err := s.ctl(t, bin, "", "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(2),
+		_, err := s.ctl(t, bin, "", "log", "rebuild", "--yes", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(2),
 			"--trust", "n1,n2,n3", "--keep-token", strings.Join(tokenIDs, ","))
 		return err
 	})
@@ -449,7 +449,7 @@ func (s site) checkPractice(t *testing.T, operatorKey string) {
 	for _, args := range [][]string{
 		{"token", "create", "--name", "new", "--prefix", "first", "--verb", "read"},
 		{"token", "revoke", "0123456789abcdef"},
-		{"log", "upgrade", "--dir", s.lay.Dir, "--with", operatorKey},
+		{"log", "upgrade", "--yes", "--dir", s.lay.Dir, "--with", operatorKey},
 		{"backup", "n1", "--out", t.TempDir(), "--cluster", s.lay.CustodianCluster()},
 	} {
 		eventually(t, func() error { // A node that is not current yet refuses a backup for that reason.

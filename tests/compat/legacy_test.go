@@ -78,8 +78,8 @@ func expectRefusals(t *testing.T, dir string) {
 		"dsvctl init --dir OLD --offline --file OLD/cluster.yaml",
 		"dsvctl certs renew --dir OLD",
 		"dsvctl people set 2/3 --dir OLD",
-		"dsvctl log rebuild --dir OLD --with KEY",
-		"dsvctl member remove n5 --dir OLD --with KEY",
+		"dsvctl log rebuild --yes --dir OLD --with KEY",
+		"dsvctl member remove n5 --yes --dir OLD --with KEY",
 	} {
 		words := strings.Fields(command)
 		for i, word := range words {

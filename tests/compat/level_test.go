@@ -160,7 +160,7 @@ func (old *oldCluster) upgradeLog(t *testing.T) {
 		}
 		return err
 	})
-	s.mustCtl(t, bin, "log", "upgrade", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
+	s.mustCtl(t, bin, "log", "upgrade", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
 	for _, endpoint := range s.endpoints {
 		c := s.client(t, s.lay.Token(), endpoint)
 		eventually(t, func() error {

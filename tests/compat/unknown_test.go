@@ -27,7 +27,7 @@ func (old *oldCluster) obeyLocks(t *testing.T) {
 			cmd.Env = append(cmd.Env, env...)
 			return run(cmd, stdin)
 		}
-		_, err := ctl(bin, "", "ns limits "+ns+" --no-destroy")
+		_, err := ctl(bin, "", "ns limits "+ns+" --no-destroy --yes")
 		must(t, err)
 		_, err = ctl(old.bin, "", "ns limits "+ns+" --max-versions 1")
 		must(t, err)

@@ -238,7 +238,7 @@ func TestStates(t *testing.T) {
 
 	must(t, w.LoseLog(ctx))
 	w.shows("the topics are gone", "topics-gone:read-only", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
-	w.ctl("log", "rebuild", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
+	w.ctl("log", "rebuild", "--yes", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
 	w.reaches("the log is rebuilt", dsv.Healthy)
 	w.alerts("the backups are from the old log", "DSVBackupOld DSVWarning")
 	w.backUp("n1", "n2", "n3")

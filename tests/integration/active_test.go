@@ -56,9 +56,9 @@ func TestAChangeThatIsNotActiveIsNoSuccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(0, "token revoke "+tokens[0])
-	expect(0, "operator replace"+signed)
+	expect(0, "operator replace --yes"+signed)
 	expect(0, "protect first --yes"+signed)
-	expect(0, "member remove n6 --stolen"+signed)
+	expect(0, "member remove n6 --stolen --yes"+signed)
 
 	if err := errors.Join(w.Node(3).Kill(), w.Node(2).Kill()); err != nil {
 		t.Fatal(err)
@@ -67,17 +67,17 @@ func TestAChangeThatIsNotActiveIsNoSuccess(t *testing.T) {
 	expect(6, "token revoke --timeout 1s second")
 	expect(6, "role delete --timeout 3s readers")
 	expect(6, "role delete --timeout 1s readers")
-	expect(6, "operator replace"+signed)
+	expect(6, "operator replace --yes"+signed)
 	expect(6, "protect second --yes"+signed)
-	expect(6, "nodes new-key n2"+signed)
-	expect(6, "member remove n6 --stolen"+signed)
+	expect(6, "nodes new-key n2 --yes"+signed)
+	expect(6, "member remove n6 --stolen --yes"+signed)
 }
 
 // Nodes that run and get no records still serve a revoked token, and still accept a replaced key.
 func TestNodesThatAreHeldBackConfirmNoChange(t *testing.T) {
 	long.Only(t)
 	w := ownWorld(t, "held-back", 5, func(o *cluster.Options) { o.CuttableLog = true })
-	replace := "operator replace --dir " + w.Layout().Dir + " --with " + w.Layout().OperatorKey(1)
+	replace := "operator replace --yes --dir " + w.Layout().Dir + " --with " + w.Layout().OperatorKey(1)
 	token, err := w.Issue(t.Context(), w.at[0], auth.TokenRequest{Name: "ci", Prefixes: []string{"a"}, Verbs: []string{"read"}})
 	if err := errors.Join(err, w.CutLog(2), w.CutLog(3), w.CutLog(4)); err != nil {
 		t.Fatal(err)

@@ -180,7 +180,7 @@ func TestCertificates(t *testing.T) {
 	w.changed(t, "renew")
 	ca := filepath.Join(w.Layout().Keeper("k1"), "ca.crt")
 	both, err := os.ReadFile(ca)
-	w.changed(t, "authority", "drop")
+	w.changed(t, "authority", "drop", "--yes")
 	one, err2 := os.ReadFile(ca)
 	for step, content := range [][]byte{both, one} { // nobody has carried it to k1 yet
 		if err := errors.Join(err, err2, os.WriteFile(ca, content, 0o600), w.Keeper(0).Hangup()); err != nil {

@@ -38,7 +38,7 @@ func TestNoTokenGoesToAFormerMember(t *testing.T) {
 	if err := errors.Join(err, w.Node(0).Kill()); err != nil {
 		t.Fatal(err)
 	}
-	out, code := ctl("nodes new-key n1 --dir " + lay.Dir + " --with " + lay.OperatorKey(1))
+	out, code := ctl("nodes new-key n1 --yes --dir " + lay.Dir + " --with " + lay.OperatorKey(1))
 	if mark := filepath.Join(lay.Dir, "stolen", "127.0.0.1"); code != 0 || !strings.Contains(out, "create the file "+mark) {
 		t.Fatalf("exit code %d\n%s", code, out)
 	}

@@ -29,7 +29,7 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 	lay := w.Layout()
 	ctl := func(args ...string) {
 		t.Helper()
-		if out, err := w.Ctl(t.Context(), append(args, "--dir", lay.Dir, "--with", lay.OperatorKey(1))...).CombinedOutput(); err != nil {
+		if out, err := w.Ctl(t.Context(), append(args, "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1))...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 	}
@@ -63,7 +63,7 @@ func TestADisklessNodeDoesNotRestart(t *testing.T) {
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	args := []string{"log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
+	args := []string{"log", "rebuild", "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
 	if out, err := w.Ctl(t.Context(), append(args, "--close")...).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("n2: it says `its store is gone")) {
 		t.Fatalf("the log is closed, and n2 cannot follow: %v\n%s", err, out)
 	}

@@ -129,7 +129,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 	for _, name := range []string{"person-1", "person-2"} {
 		ctl(restored, restored.PrintedArgs("unseal", "KEY_FILE", old.Layout().CustodianKey(name))...)
 	}
-	ctl(restored, restored.PrintedArgs("log rebuild", "OPERATOR_KEY", old.Layout().OperatorKey(1))...)
+	ctl(restored, append(restored.PrintedArgs("log rebuild", "OPERATOR_KEY", old.Layout().OperatorKey(1)), "--yes")...)
 	ctl(restored, "status") // It exits with 0 only if the cluster is HEALTHY.
 	for i := range counters {
 		c := &counters[i]

@@ -127,7 +127,7 @@ func TestStatusAfterMostMachinesWentBack(t *testing.T) {
 	must(errors.Join(os.RemoveAll(disks[2]), os.Rename(disks[2]+".newer", disks[2])))
 	must(w.Node(2).Start())
 	says("--addr "+w.Endpoint(0), 7, "applied on n3, n4, n5 are missing")
-	succeeds("log rebuild --close --trust n3,n4,n5 --dir " + lay.Dir + " --with " + lay.OperatorKey(1))
+	succeeds("log rebuild --close --trust n3,n4,n5 --yes --dir " + lay.Dir + " --with " + lay.OperatorKey(1))
 	w.healthy(t)
 	succeeds("status")
 	if got, err := w.at[0].Get(t.Context(), p, nil); err != nil || string(got.Value.Reveal()) != "newest" {

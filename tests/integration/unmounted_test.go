@@ -49,7 +49,7 @@ func TestUnmountedDisks(t *testing.T) {
 		t.Errorf("a write: %v", err)
 	}
 	lay := w.Layout()
-	if out, err := w.Ctl(t.Context(), "nodes", "new-key", "n1", "--dir", lay.Dir, "--with", lay.OperatorKey(1)).CombinedOutput(); err != nil {
+	if out, err := w.Ctl(t.Context(), "nodes", "new-key", "n1", "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1)).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	if err := w.Node(0).Kill(); err != nil {

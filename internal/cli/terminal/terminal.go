@@ -18,7 +18,7 @@ func Is(f any) bool {
 }
 
 // Interactive reports whether a user has typed this very command. A script that was started by hand has the same
-// terminal, so a question that an earlier release did not ask must depend on this, and not on [Is].
+// terminal, so a question that no script is to get must depend on this, and not on [Is].
 func Interactive(stdin, stdout any) bool { return Is(stdin) && Is(stdout) && leadsProcessGroup() }
 
 // Width returns the columns of the terminal, or of COLUMNS. It is 0 for a pipe or a file, in which a row

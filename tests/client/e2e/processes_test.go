@@ -55,7 +55,7 @@ func TestOneClientUntilItsFingerprintIsTooOld(t *testing.T) {
 		wantError(t, err, "")
 		running := make(chan error, 1)
 		go func() { running <- start(ctx) }()
-		command := site.Ctl(ctx, "member", "replace", string(old), address, "--dir", site.Layout().Dir, "--with", site.Layout().OperatorKey(1))
+		command := site.Ctl(ctx, "member", "replace", string(old), address, "--yes", "--dir", site.Layout().Dir, "--with", site.Layout().OperatorKey(1))
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

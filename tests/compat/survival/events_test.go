@@ -178,7 +178,7 @@ func (s *site) restoreFrom(backups []string, flags ...string) {
 	s.start(cluster.Options{Restore: backups, Init: append(flags, "--fingerprint", id)})
 	s.unseal(func(name string) []string { return s.PrintedArgs("unseal", "KEY_FILE", old.CustodianKey(name)) })
 	rebuild := s.PrintedArgs("log rebuild", "OPERATOR_KEY", s.operatorKey)
-	s.retry(append(rebuild, "--keep-token", strings.Join(s.kept, ","))...) // It refuses while a node reads its backup.
+	s.retry(append(rebuild, "--yes", "--keep-token", strings.Join(s.kept, ","))...) // It refuses while a node reads its backup.
 	s.connect()
 }
 

@@ -45,7 +45,7 @@ var protectedLines = []line{
 	},
 }
 
-func (c *cell) protect() { c.operate("protect", c.name, "--yes") }
+func (c *cell) protect() { c.operate("protect", c.name) }
 
 // endToEnd returns a client with the newest fingerprint, which the caller closes.
 func (c *cell) endToEnd(endpoints ...string) *client.Client {

@@ -201,7 +201,7 @@ func (s *site) retry(args ...string) {
 }
 
 func (s *site) asOperator(args ...string) []string {
-	return append(args, "--dir", s.Layout().Dir, "--with", s.operatorKey)
+	return append(args, "--yes", "--dir", s.Layout().Dir, "--with", s.operatorKey)
 }
 
 func (s *site) operate(args ...string) {

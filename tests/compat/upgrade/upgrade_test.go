@@ -323,7 +323,7 @@ func (w *world) checkAuditLogs() {
 
 // upgrade allows the records that a version has.
 func (w *world) upgrade(bin string) (string, error) {
-	return w.operate(bin, "log", "upgrade")
+	return w.operate(bin, "log", "upgrade", "--yes")
 }
 
 // operate runs the dsvctl of a folder with the cluster directory and an operator key.

@@ -80,7 +80,7 @@ func TestBackupJobs(t *testing.T) {
 		}
 	}
 
-	s.expect(0, "dsvctl operator replace --dir prod --with safe/operator-1.key")
+	s.expect(0, "dsvctl operator replace --yes --dir prod --with safe/operator-1.key")
 	s.await("dsvctl status | grep 'backups of n1, n2, n3 are from before a change'")
 	s.awaitJobs("have changed", 1, 2, 3)
 	s.wantIdleJobs()

@@ -158,7 +158,7 @@ func (s *site) diagnoseFaults() {
 func (s *site) replaceMember() {
 	s.addMachine(s.t, host(6))
 	s.expect(0, "ssh "+host(6)+" 'cat > dsv.deb && sudo dpkg -i dsv.deb' < dsv.deb")
-	replace := s.background(fmt.Sprintf("dsvctl member replace n5 n6=%s:%d --dir prod --with prod/operator-1.key", host(6), s.freePorts()))
+	replace := s.background(fmt.Sprintf("dsvctl member replace n5 n6=%s:%d --yes --dir prod --with prod/operator-1.key", host(6), s.freePorts()))
 	s.await("test -f prod/bundles/" + host(6) + ".tar")
 	s.expect(0, "dsvctl install --dir prod "+host(6))
 	s.boot()

@@ -34,7 +34,7 @@ func testUpgrade(t *testing.T, deb string) {
 	if release.Latest().Level == meta.Level { // The log goes on naming the version that has activated its level.
 		levelSince = regexp.QuoteMeta(release.Latest().Name + ".")
 	}
-	s.expect(0, "dsvctl log upgrade --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d, which dsv %s", meta.Level, levelSince))
+	s.expect(0, "dsvctl log upgrade --yes --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d, which dsv %s", meta.Level, levelSince))
 	s.expect(0, "dsvctl doctor --dir prod", host(5)+": .* dsvctl "+build)
 	s.openAfterPowerCut() // The keepers change their program too, and the secret must come from the disks.
 }

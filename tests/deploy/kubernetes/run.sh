@@ -126,7 +126,7 @@ sort answers | uniq -c
 step "n6 takes the place of n2, on a new machine, and k2 follows"
 start_machines 6
 kubectl label node machine-6 node-restriction.kubernetes.io/dsv-prod=n6
-dsvctl member replace n2 n6=prod-n6.dsv.svc --dir prod --with prod/operator-1.key >replace.log 2>&1 &
+dsvctl member replace n2 n6=prod-n6.dsv.svc --yes --dir prod --with prod/operator-1.key >replace.log 2>&1 &
 command=$!
 within 60 grep 'prod-n6' prod/cluster.yaml
 within 60 test -f prod/nodes/n6/dsv.yaml
@@ -164,7 +164,7 @@ sealed() { inside curl -skm 3 "https://prod-$1.dsv.svc:8400/readyz" | grep "seal
 for n in n1 n3 n4; do within 180 sealed $n custodians; done
 for n in n5 n6; do within 180 sealed $n log; done
 for person in 1 2; do dsvctl unseal lost/people/person-$person.key --cluster prod/people/cluster.yaml || true; done
-within 120 dsvctl log rebuild --dir prod --with lost/operator-1.key
+within 120 dsvctl log rebuild --yes --dir prod --with lost/operator-1.key
 ready
 [ "$(dsvctl secret get DB_PASSWORD)" = s3cret ]
 

@@ -11,9 +11,9 @@ DSV_ADDR=$(echo https://vault{1..5}:8400 | tr ' ' ,)
 export DSV_ADDR DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=prod/token
 
 # commands PAGE HEADING [N] prints the first block of commands under a heading of the manual, or the Nth. Of a block
-# with output, it prints the lines with a prompt.
+# with output, it prints the lines with a prompt. Commands whose question a reader answers at the terminal get --yes.
 commands() {
-	local block
+	local block asking='log (move|prune|rebuild|upgrade)|member (remove|replace)|nodes new-key|operator replace|certs authority remove'
 	block=$(awk -v heading="$2" -v wanted="${3:-1}" '
 		/^ *```/ {
 			fenced = !fenced
@@ -22,7 +22,7 @@ commands() {
 			next
 		}
 		!fenced && sub(/^#+ /, "") { here = $0 == heading }
-		inside && (!prompted || sub(/^ *\$ /, ""))' "docs/$1")
+		inside && (!prompted || sub(/^ *\$ /, ""))' "docs/$1" | sed -E "s/dsvctl ($asking)/& --yes/")
 	echo "${block:?$1 has no such commands under $2}"
 }
 

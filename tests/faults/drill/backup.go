@@ -105,7 +105,7 @@ func (d *drill) backup() {
 	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
 		for {
 			args := d.c.PrintedArgs("log rebuild", "OPERATOR_KEY", safe("operator.key"))
-			out, err := d.c.Ctl(ctx, append(args, "--keep-token", keep)...).CombinedOutput()
+			out, err := d.c.Ctl(ctx, append(args, "--yes", "--keep-token", keep)...).CombinedOutput()
 			if err == nil || !bytes.Contains(out, []byte(recovery.ErrStoreNotOpen.Error())) { // else a node still reads its backup
 				return out, err
 			}

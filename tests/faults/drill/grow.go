@@ -126,7 +126,7 @@ func (g *growth) narrowImport(ctx context.Context) error {
 	if err != nil || !strings.Contains(said, "only a part") {
 		return fmt.Errorf("no warning: %v %s", err, said)
 	}
-	err = g.do(ctx, importArgs("--source-token-file", token, "--prune")...)
+	err = g.do(ctx, importArgs("--source-token-file", token, "--prune", "--yes")...)
 	if err == nil || !strings.Contains(err.Error(), "may list all") {
 		return fmt.Errorf("--prune is not refused: %v", err)
 	}
@@ -163,7 +163,7 @@ func (g *growth) importsUnderLoad(ctx context.Context) (err error) {
 }
 
 func (g *growth) lastImport(ctx context.Context) error {
-	said, err := g.dsvctl(ctx, []int{0}, importArgs("--prune")...)
+	said, err := g.dsvctl(ctx, []int{0}, importArgs("--prune", "--yes")...)
 	g.Note("%s", said)
 	return err
 }

@@ -51,7 +51,7 @@ func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func
 	return func(ctx context.Context) error {
 		args := []string{"member", verb}
 		if old != "" {
-			args = append(args, string(old))
+			args = append(args, string(old), "--yes")
 		}
 		start := func(context.Context) error { return nil }
 		if fresh != "" {

@@ -37,7 +37,7 @@ func (d *drill) replace() {
 		if err := d.mayStop(ctx, 0); err != nil {
 			return err
 		}
-		out, err := d.c.Ctl(ctx, "nodes", "new-key", "n1", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)).CombinedOutput()
+		out, err := d.c.Ctl(ctx, "nodes", "new-key", "n1", "--yes", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("dsvctl nodes new-key: %w: %s", err, out)
 		}

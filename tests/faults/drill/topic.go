@@ -78,7 +78,7 @@ func (d *drill) move() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	move := func(ctx context.Context, to string, flags ...string) ([]byte, error) {
-		return d.c.Ctl(ctx, append([]string{"log", "move", "--brokers", to, "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)}, flags...)...).CombinedOutput()
+		return d.c.Ctl(ctx, append([]string{"log", "move", "--brokers", to, "--yes", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)}, flags...)...).CombinedOutput()
 	}
 	d.Step("dsvctl log move does nothing while the nodes' files name other brokers", func(ctx context.Context) error {
 		if out, err := move(ctx, "127.0.0.1:1"); err == nil || !bytes.Contains(out, []byte("n5: its dsv.yaml names")) {
@@ -143,5 +143,5 @@ func (d *drill) anyOne() (dsv.Path, string) {
 }
 
 func (d *drill) rebuilding(ctx context.Context, how string) *exec.Cmd {
-	return d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1), how)
+	return d.c.Ctl(ctx, "log", "rebuild", "--yes", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1), how)
 }

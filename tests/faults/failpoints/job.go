@@ -328,7 +328,7 @@ func (j *job) verdict() {
 		j.must(j.check(j.ctx))
 		j.holds()
 	}
-	j.sign("log", "upgrade") // the directory still fits the cluster
+	j.sign("log", "upgrade", "--yes") // the directory still fits the cluster
 	j.must(filepath.WalkDir(j.Layout().Dir, func(path string, e fs.DirEntry, _ error) error {
 		// One of tls.key may stay until the next renewal, and one beside a file of --out for good
 		// (docs/design/threats-clients.md).

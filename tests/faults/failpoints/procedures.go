@@ -30,9 +30,9 @@ type procedure struct {
 var procedures = []procedure{
 	{name: "restore", roles: "operator holder", do: (*job).restore},
 	{name: "rotate", roles: "gateway holder", do: (*job).rotate},
-	{name: "replace", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW") }},
-	{name: "add-remove", roles: "operator gateway holder", do: func(j *job) { j.members("add NEW", "remove n1") }},
-	{name: "stolen", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW --stolen") }},
+	{name: "replace", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW --yes") }},
+	{name: "add-remove", roles: "operator gateway holder", do: func(j *job) { j.members("add NEW", "remove n1 --yes") }},
+	{name: "stolen", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW --yes --stolen") }},
 	{name: "checkpoint", roles: "gateway holder", do: (*job).checkpoint, keep: 2 * time.Second},
 	{name: "rebuild", roles: "operator holder", do: (*job).rebuild},
 	{name: "move", roles: "operator holder", do: (*job).move},
@@ -108,7 +108,7 @@ func (j *job) rebuild() {
 
 // newLog runs dsvctl log rebuild once. The run before may have failed after its log was complete.
 func (j *job) newLog(keys setup.Layout) error {
-	out, err := j.try(j.Ctl(j.ctx, "log", "rebuild", "--dir", j.Layout().Dir, "--with", keys.OperatorKey(1)))
+	out, err := j.try(j.Ctl(j.ctx, "log", "rebuild", "--yes", "--dir", j.Layout().Dir, "--with", keys.OperatorKey(1)))
 	if bytes.Contains(out, []byte("the log still exists: n1, n2, n3, n4, n5")) {
 		return nil
 	}
@@ -120,7 +120,7 @@ func (j *job) move() {
 	old, err := j.MoveLog(j.ctx)
 	j.must(err)
 	defer old.Kill()
-	move := []string{"log", "move", "--brokers", j.Topology().Log.Brokers[0], "--dir", j.Layout().Dir, "--with", j.Layout().OperatorKey(1)}
+	move := []string{"log", "move", "--brokers", j.Topology().Log.Brokers[0], "--yes", "--dir", j.Layout().Dir, "--with", j.Layout().OperatorKey(1)}
 	var trust []string
 	j.until(func() error {
 		out, err := j.try(j.Ctl(j.ctx, append(move, trust...)...))
@@ -228,7 +228,7 @@ func (j *job) keys() {
 	for _, c := range [][]string{{l.MemberKey("n1"), l.OperatorKey(1), "nodes", "new-key", "n1"},
 		{l.OperatorKey(2), l.OperatorKey(1), "operator", "replace"}, {l.OperatorKey(1), l.OperatorKey(2), "operator", "replace"}} {
 		old, err := os.ReadFile(c[0])
-		j.ctl(append(c[2:], "--dir", l.Dir, "--with", c[1])...)
+		j.ctl(append(c[2:], "--yes", "--dir", l.Dir, "--with", c[1])...)
 		if now, _ := os.ReadFile(c[0]); bytes.Equal(now, old) {
 			err = fmt.Errorf("%s is the old key", c[0])
 		}
@@ -281,7 +281,7 @@ func (j *job) authority() {
 	j.healthy()
 	old, err := os.ReadFile(j.Layout().CACert())
 	j.must(err, j.PowerOff())
-	for _, c := range [][2]string{{"authority add", "already has two CAs"}, {"renew", ""}, {"authority drop", "has only one CA"}} {
+	for _, c := range [][2]string{{"authority add", "already has two CAs"}, {"renew", ""}, {"authority drop --yes", "has only one CA"}} {
 		j.until(func() error {
 			out, err := j.try(j.Ctl(j.ctx, append(strings.Fields("certs "+c[0]), "--dir", j.Layout().Dir)...))
 			if c[1] != "" && bytes.Contains(out, []byte(c[1])) { // the run before has failed after its last change

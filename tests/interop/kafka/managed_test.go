@@ -147,7 +147,7 @@ func (s *service) testMove(ctx context.Context, t *testing.T) {
 		}
 		t.Logf("dsvctl %v:\n%s", args[:2], out)
 	}
-	move := []string{"log", "move", "--brokers", s.brokers[0], "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
+	move := []string{"log", "move", "--brokers", s.brokers[0], "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
 
 	setLog(t, lay.Topology(), "kafka", s.login)
 	ctl(true, "", "init", "--dir", lay.Dir, "--offline")

@@ -99,7 +99,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 		}()
 	}
 
-	cmd := c.Ctl(ctx, "log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1), "--newest")
+	cmd := c.Ctl(ctx, "log", "rebuild", "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1), "--newest")
 	out, err := cmd.StdoutPipe()
 	must(t, err)
 	cmd.Stderr = cmd.Stdout

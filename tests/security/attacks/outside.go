@@ -201,7 +201,7 @@ func pose(ctx context.Context, t *attacker) (string, error) {
 			_ = conn.Close()
 		}
 	}()
-	out, _ := t.program(ctx, "log", "rebuild", "--close", "--dir", t.home.Dir, "--with", t.home.OperatorKey(1)).CombinedOutput()
+	out, _ := t.program(ctx, "log", "rebuild", "--yes", "--close", "--dir", t.home.Dir, "--with", t.home.OperatorKey(1)).CombinedOutput()
 	if bytes.Contains(out, []byte(words)) {
 		return "", nil
 	}

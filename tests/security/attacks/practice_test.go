@@ -86,7 +86,7 @@ func (w twins) restore(dir, want string, more ...string) {
 		for _, name := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
 			_, _ = w.ctl(w.restored, "unseal", lay.CustodianKey(name), "--cluster", w.restored.Layout().CustodianCluster())
 		}
-		if out, _ = w.ctl(w.restored, append([]string{"log", "rebuild", "--dir", dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3"}, more...)...); !strings.Contains(out, want) {
+		if out, _ = w.ctl(w.restored, append([]string{"log", "rebuild", "--yes", "--dir", dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3"}, more...)...); !strings.Contains(out, want) {
 			return os.ErrNotExist
 		}
 		return nil
@@ -132,7 +132,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 		t.Fatalf("the restore has revoked %d tokens, not both", n)
 	}
 	must(t, cluster.Retry(w.ctx, time.Minute, func() error { // when all nodes are there
-		return w.restored.Ctl(w.ctx, "log", "rebuild", "--close", "--dir", dir, "--with", lay.OperatorKey(1)).Run()
+		return w.restored.Ctl(w.ctx, "log", "rebuild", "--yes", "--close", "--dir", dir, "--with", lay.OperatorKey(1)).Run()
 	}))
 	mark := signedRecords(w.ctx, t, w.restored, 2)[0]
 	must(t, w.restored.Close())
@@ -167,14 +167,14 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 				}
 			}
 		})
-		return w.ctl(w.living, "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
+		return w.ctl(w.living, "log", "rebuild", "--yes", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
 	}
 	if out, err := rebuild(1, signed); err == nil {
 		t.Fatalf("the spoiled log counts:\n%s", out)
 	}
 	w.ok(rebuild(2, append(signed, mark)))
 	w.writes("IN_THE_NEXT_LOG")
-	w.ok(w.ctl(w.living, "operator", "replace", "--dir", lay.Dir, "--with", lay.OperatorKey(1)))
+	w.ok(w.ctl(w.living, "operator", "replace", "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1)))
 	w.writes("AFTER_A_CHANGE_OF_KEYS")
 }
 

@@ -49,7 +49,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 		t.Logf("$ dsvctl %s: %v\n%.1100s", strings.ReplaceAll(strings.Join(args, " "), lay.Dir, "prod"), err, out)
 		return err
 	}
-	rebuild := []string{"log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
+	rebuild := []string{"log", "rebuild", "--yes", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
 	must(t, ctl(9*time.Second, "secret", "create", "-n", "app", "K", "-"))
 	time.Sleep(time.Second)
 	must(t, c.LoseLog(ctx))

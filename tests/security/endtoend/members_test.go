@@ -131,7 +131,7 @@ func TestARemovedMemberGetsNoShard(t *testing.T) {
 	must(t, err)
 	started := make(chan error, 1)
 	go func() { started <- start(t.Context()) }()
-	replace := s.Ctl(t.Context(), "member", "replace", "n1", address, "--dir", s.Layout().Dir, "--with", s.Layout().OperatorKey(1))
+	replace := s.Ctl(t.Context(), "member", "replace", "n1", address, "--yes", "--dir", s.Layout().Dir, "--with", s.Layout().OperatorKey(1))
 	if out, err := replace.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

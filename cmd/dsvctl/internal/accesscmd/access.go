@@ -30,10 +30,11 @@ func New(a *cmdutil.App) *cobra.Command {
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: cmdutil.Args(1, 1),
 		Long: `Make roles, issuers and bindings match a file.
 
-Roles, issuers and bindings that are not in the file are deleted. Unchanged ones
-keep their logins. The whole file is checked before the first change. If a run
-is interrupted, run it again. The exit code is 6 until enough nodes have
-confirmed the result, even if nothing is left to change.
+Roles, issuers and bindings that are not in the file are deleted. If that ends
+logins or takes a role from a token, the command asks first, and a script must
+give --yes. Unchanged ones keep their logins. The whole file is checked before
+the first change. If a run is interrupted, run it again. The exit code is 6 until
+enough nodes have confirmed the result, even if nothing is left to change.
 
 Issuers and bindings take the flags of their create commands as keys, with _ in
 place of -:

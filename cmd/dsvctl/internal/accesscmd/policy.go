@@ -136,8 +136,11 @@ func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
 			return err
 		}
 		change := policyfile.Remove(item)
-		if err := confirmDeletions(cmd.Context(), q, observer, all, change); err != nil {
-			return err
+		// Deleting a binding by its name shuts out a thief, so it must not fail for lack of --yes.
+		if n.name != auth.BindingType || q.IsTyped() {
+			if err := confirmDeletions(cmd.Context(), q, observer, all, change); err != nil {
+				return err
+			}
 		}
 		if err := applyChanges(cmd.Context(), a, c, change); err != nil {
 			return err

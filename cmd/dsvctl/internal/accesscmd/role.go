@@ -42,7 +42,7 @@ dsvctl binding create.`,
 	sample: "shop-dev", sampleFlags: "--rule shop/dev=writer --rule shop/staging=reader",
 	onUpdate: "Its tokens and logins have the new rights at once.",
 	onDelete: "Its logins end, and its tokens lose all rights. A new role of that name does\nnot bring them back. The command therefore lists the role's tokens and bindings\n" +
-		"first, and asks for confirmation at a terminal.",
+		"first, and asks for confirmation. A script must then give --yes.",
 	columns: []string{"rule"},
 	extra:   roleImportCommand,
 	flags: func(f *pflag.FlagSet) policyfile.Spec {

@@ -26,7 +26,8 @@ func confirmDeletions(
 	listTokens := sync.OnceValues(func() ([]dsv.Token, error) { return observer.FindTokens(ctx) })
 	var names, effects []string
 	for _, c := range changes {
-		if c.Action != policyfile.Delete {
+		isCreatedAgain := slices.ContainsFunc(changes, func(other policyfile.Change) bool { return other.Ref == c.Ref && other.Action == policyfile.Create })
+		if c.Action != policyfile.Delete || c.Type == auth.BindingType && isCreatedAgain { // That is an update in two steps.
 			continue
 		}
 		users := lists.FilterMap(current, func(i policyfile.Item) (string, bool) {

@@ -92,5 +92,8 @@ func confirmLostRules(q *prompt.Question, change policyfile.Change) error {
 		return nil
 	}
 	q.App.Note("note: --rule replaces all rules, whereas --add-rule would keep these:\n  %s", strings.Join(lost, "\n  "))
+	if !q.IsTyped() { // Another update brings the rules back.
+		return nil
+	}
 	return q.Ask(change.Path, "this removes %s from the %v in %s", output.Pluralize(len(lost), "rule"), change.Ref, q.App.ClusterName())
 }

@@ -131,7 +131,7 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) error {
 	d.app.Waiting.Stop()
 	d.app.Note("%s", describeExport(e))
-	if !d.question.IsDue() {
+	if !d.question.IsTyped() {
 		return nil
 	}
 	return prompt.Accept(ctx, d.app, "This cluster will get your login or token, and the secrets that you store.")

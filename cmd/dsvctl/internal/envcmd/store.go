@@ -78,14 +78,13 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 		return err
 	}
 	a.AnnounceChange(e.NS.String())
-	if !s.update || !s.question.IsDue() {
+	if !s.update || !s.question.IsTyped() {
 		return nil
 	}
 	replaced, err := e.Preview(ctx, c, plan)
 	if err != nil || len(replaced) < 2 {
 		return err
 	}
-	a.Waiting.Stop()
 	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
 }
 

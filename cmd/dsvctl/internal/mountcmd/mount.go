@@ -164,7 +164,8 @@ func mountList(a *cmdutil.App) *cobra.Command {
 }
 
 func mountDelete(a *cmdutil.App) *cobra.Command {
-	var yes, keep bool
+	var keep bool
+	var q prompt.Question
 	cmd := &cobra.Command{
 		Use: "delete PATH", Short: "Purge the secrets of a mount, and disable it",
 		Example: "  dsvctl mount delete legacy --keep-secrets",
@@ -174,7 +175,7 @@ its secrets is locked, nothing is purged.
 
 ` + mountRights,
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	q.Register(a, cmd)
 	cmd.Flags().BoolVar(&keep, "keep-secrets", false, "only disable the mount, and leave its secrets as they are")
 	return onMount(a, cmd, func(ctx context.Context, c *client.Client, path dsv.Namespace) error {
 		mount, err := c.Mount(ctx, path)
@@ -184,20 +185,13 @@ its secrets is locked, nothing is purged.
 		if mount.Path != path.String() {
 			return cmdutil.Usage(path.String() + " is not a mount: it is inside the mount " + mount.Path)
 		}
+		disable := c.Unmount
 		if !keep {
+			disable = c.DeleteMount
 			a.AnnounceTreeChange(path.String())
-		}
-		if keep || mount.Adopted {
-			err = prompt.ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes || keep)
-		} else {
-			err = confirmMountPurge(ctx, a, c, path, yes)
-		}
-		if err != nil {
-			return err
-		}
-		disable := c.DeleteMount
-		if keep {
-			disable = c.Unmount
+			if err := confirmMountPurge(ctx, q, c, path, mount.Adopted); err != nil {
+				return err
+			}
 		}
 		if err := disable(ctx, path); err != nil {
 			return err
@@ -208,7 +202,12 @@ its secrets is locked, nothing is purged.
 }
 
 // confirmMountPurge says how many secrets a mount has, and asks. It fails if they have changed during the question.
-func confirmMountPurge(ctx context.Context, a *cmdutil.App, c *client.Client, path dsv.Namespace, yes bool) error {
+func confirmMountPurge(ctx context.Context, q prompt.Question, c *client.Client, path dsv.Namespace, isAdopted bool) error {
+	const effect = "purging the secrets of a mount in %s cannot be undone"
+	a := q.App
+	if isAdopted { // The nodes refuse unless it is empty.
+		return q.Ask(path.String(), effect, a.ClusterName())
+	}
 	list := func() ([]dsv.Name, error) {
 		names, err := lookup.Names(ctx, a, c, path.String(), true, dsv.ListOptions{Deleted: true, SyncMarks: true})
 		return slices.DeleteFunc(names, func(n dsv.Name) bool { return n.Purged }), err
@@ -218,7 +217,7 @@ func confirmMountPurge(ctx context.Context, a *cmdutil.App, c *client.Client, pa
 		return err
 	}
 	a.Note("this purges %s in and below %s, whichever API wrote them; to keep them, give --keep-secrets", output.Pluralize(len(shown), "secret"), path)
-	if err := prompt.ConfirmLoss(ctx, a, "purging the secrets of a mount", path, yes); err != nil || yes {
+	if err := q.Ask(path.String(), effect, a.ClusterName()); err != nil || q.IsWaived() {
 		return err
 	}
 	now, err := list()

@@ -2,6 +2,7 @@
 package prompt
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -11,33 +12,50 @@ import (
 	"github.com/dsvault/dsv/internal/cli/terminal"
 )
 
-// Question asks the user before a command does what cannot be undone. It never asks a script, because scripts written
-// for earlier releases give no --yes.
+// Question is the confirmation of what cannot be undone. Where nobody can be asked, it takes --yes.
 type Question struct {
 	App *cmdutil.App
 	cmd *cobra.Command
 }
 
-// Register attaches the question to a command, and adds the flag --yes if the command lacks it.
+// Register attaches the question to a command, and adds the flag --yes.
 func (q *Question) Register(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	*q = Question{a, cmd}
-	if cmd.Flags().Lookup("yes") == nil {
-		cmd.Flags().Bool("yes", false, "do not ask for confirmation at a terminal")
-	}
+	cmd.Flags().Bool("yes", false, "go on without asking for confirmation")
 	return cmd
 }
 
-// IsDue reports whether Ask would prompt the user.
-func (q *Question) IsDue() bool {
-	yes, _ := q.cmd.Flags().GetBool("yes")
-	dryRun, _ := q.cmd.Flags().GetBool("dry-run") // It is false for a command without that flag.
-	return !yes && !dryRun && terminal.Interactive(q.App.Stdin, q.App.Stdout)
-}
-
 // Ask shows the effect of the command, and returns an error unless the user types the name of what is affected.
+// Without a terminal, it returns an error that asks for --yes.
 func (q *Question) Ask(name, effect string, list ...any) error {
-	if !q.IsDue() {
+	if q.IsWaived() {
 		return nil
 	}
-	return ConfirmName(q.cmd.Context(), q.App, output.Sanitize(fmt.Sprintf(effect, list...)), output.Sanitize(name), false)
+	name = output.Sanitize(name)
+	effect = output.Sanitize(fmt.Sprintf(effect, list...))
+	if !q.Prompts() {
+		return cmdutil.Usage(effect + ": give --yes")
+	}
+	q.App.Waiting.Stop()
+	answer, err := Line(q.cmd.Context(), q.App, effect+". Type "+name+" to go on: ")
+	if err != nil || answer != name && answer != name+":" { // A namespace may have its colon.
+		return cmp.Or(err, cmdutil.Usage("not confirmed"))
+	}
+	return nil
+}
+
+// IsWaived reports whether Ask passes at once, because of --yes or --dry-run.
+func (q *Question) IsWaived() bool {
+	yes, _ := q.cmd.Flags().GetBool("yes")
+	dryRun, _ := q.cmd.Flags().GetBool("dry-run") // It is false for a command without that flag.
+	return yes || dryRun
+}
+
+// Prompts reports whether Ask would wait for an answer.
+func (q *Question) Prompts() bool { return !q.IsWaived() && terminal.Is(q.App.Stdin) }
+
+// IsTyped reports whether Ask would wait for a user who has typed this very command. A command asks about what can be
+// undone only then, so that no script needs --yes for it.
+func (q *Question) IsTyped() bool {
+	return !q.IsWaived() && terminal.Interactive(q.App.Stdin, q.App.Stdout)
 }

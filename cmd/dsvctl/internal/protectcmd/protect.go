@@ -32,10 +32,10 @@ In the namespaces above it, ordinary tokens can no longer change limits or purge
 a mount, and their lists and watches leave out the protected secrets.`
 
 type protectOptions struct {
-	app    *cmdutil.App
-	with   string
-	yes    bool
-	dryRun bool
+	app      *cmdutil.App
+	with     string
+	dryRun   bool
+	question prompt.Question
 }
 
 // New returns the command dsvctl protect.
@@ -62,7 +62,7 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 		Args: cmdutil.Args(0, math.MaxInt),
 	}
 	cmd.Flags().StringVar(&o.with, "with", "", "file with the operator key that signs the change")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	o.question.Register(a, cmd)
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "list who would lose access, and change nothing; it needs no key")
 	return clusterdir.Command(a, cmd, func(r *setup.Directory, list []string) error {
 		r.Out = a.Stderr
@@ -84,7 +84,7 @@ protected prefixes and the current fingerprint. See docs/operate/protect.md.`,
 // run protects the prefixes, and returns all that the log protects. It also returns an error if the change is not
 // active yet.
 func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []string) (none protect.Status, _ error) {
-	if len(list) == 0 && (o.yes || o.with != "") {
+	if len(list) == 0 && (o.question.IsWaived() || o.with != "") {
 		return none, cmdutil.Usage("PREFIX is missing. To only show what is protected, leave out --with and --yes")
 	}
 	if len(list) == 0 {
@@ -112,7 +112,7 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []str
 		} else {
 			o.app.Note("%s", lossesText(losses))
 		}
-		return prompt.ConfirmName(ctx, o.app, "protecting a prefix in the cluster of "+r.Dir+" cannot be undone", added.String(), o.yes)
+		return o.question.Ask(added.String(), "protecting a prefix in the cluster of %s cannot be undone", r.Dir)
 	})
 	if err != nil {
 		return none, err

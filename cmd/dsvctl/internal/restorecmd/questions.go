@@ -16,13 +16,16 @@ func (o *restoreOptions) confirm(hosts []string) error {
 	if !o.Practice {
 		o.app.Note("IF THE OLD CLUSTER STILL RUNS, stop here and add --practice. Otherwise it could accept what you sign for this one.")
 	}
+	if !o.question.IsTyped() { // A restore overwrites no data, and --keep-token confirms its revocations.
+		return nil
+	}
 	return o.question.Ask(o.Dir, "this puts the backups and the keys of %s on %s", o.Dir, strings.Join(hosts, ", "))
 }
 
 // withQuestions returns the choices for the log rebuild. The user is asked for those that no flag has made.
 func (o *restoreOptions) withQuestions(ctx context.Context) rebuild.Options {
 	how := o.how
-	if !o.question.IsDue() {
+	if !o.question.IsTyped() {
 		return how
 	}
 	if len(how.Keep) == 0 {

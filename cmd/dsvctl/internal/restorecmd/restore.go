@@ -104,7 +104,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 		return cmdutil.Usage("--with, --trust, --keep-token, --newest, --package and --ssh need --install")
 	case !o.install:
 		return nil
-	case len(o.how.Keep) == 0 && !o.question.IsDue():
+	case len(o.how.Keep) == 0 && !o.question.IsTyped():
 		return cmdutil.Usage("--keep-token is missing, which a script must give. Every old token that it does not name is revoked for good. " +
 			"Give the ids to keep, the word none, or the word list to see them once the nodes are unsealed")
 	}

@@ -88,7 +88,7 @@ by hand.`,
 			return cmdutil.Usage("the statements for " + strings.Join(servers, " and ") + " would be mixed in one pipe or file: " +
 				"name the secrets of one server after FILE, or use -o json")
 		}
-		if o.Reset {
+		if o.Reset && q.IsTyped() {
 			names := lists.Map(entries, func(e rotate.Entry) string { return e.Secret.String() })
 			if err := q.Ask("reset", "this replaces all passwords of %s in %s", strings.Join(names, ", "), a.ClusterName()); err != nil {
 				return err

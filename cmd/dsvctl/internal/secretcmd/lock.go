@@ -18,7 +18,7 @@ destroy right on the whole namespace.`
 
 // confirmTrimming asks before a limit on versions is set on a name. affected describes the secrets that get it.
 func confirmTrimming(q prompt.Question, change dsv.LimitsChange, name, affected string) error {
-	if change.MaxVersions == nil || *change.MaxVersions == 0 {
+	if change.MaxVersions == nil || *change.MaxVersions == 0 || !q.IsTyped() {
 		return nil
 	}
 	kept := output.Pluralize(int(*change.MaxVersions), "version")

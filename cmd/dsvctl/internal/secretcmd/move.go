@@ -2,7 +2,6 @@ package secretcmd
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -15,10 +14,8 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
@@ -66,7 +63,7 @@ who gains access, so it asks at a terminal.`,
 		}
 		return o.move(cmd.Context(), a, m)
 	})
-	o.register(cmd, "also the namespaces below")
+	o.register(a, cmd, "also the namespaces below")
 	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "accept losing the values of versions that were deleted with secret delete --versions")
 	return cmd
 }
@@ -122,9 +119,9 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		a.Note("would move %s", count)
 		return nil
 	}
-	// Unknown and lost readers stop only an interactive command, since scripts that give no --yes must keep working.
-	if whole || len(m.Warnings) > 0 || (m.ReadersUnknown || m.LosesReaders) && terminal.Interactive(a.Stdin, a.Stdout) {
-		if err := prompt.ConfirmName(ctx, a, fmt.Sprintf("this moves %s in %s", count, a.ClusterName()), source, o.yes); err != nil {
+	// Unknown and lost readers stop only a typed command, since a move back undoes the change.
+	if whole || len(m.Warnings) > 0 || (m.ReadersUnknown || m.LosesReaders) && o.question.IsTyped() {
+		if err := o.question.Ask(source, "this moves %s in %s", count, a.ClusterName()); err != nil {
 			return err
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
 )
@@ -70,7 +69,8 @@ are not restored. -r needs the list, history and undelete rights.`,
 
 func secretDestroy(a *cmdutil.App) *cobra.Command {
 	var versions []uint
-	var all, yes bool
+	var all bool
+	var q prompt.Question
 	cmd := writeCommand(a, &cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: cmdutil.Args(1, 1),
 		Example: "  dsvctl secret destroy shop/prod:STRIPE_KEY --versions 1,2",
@@ -82,10 +82,10 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 		if err := rotationRecords.WarnBeforeDestroy(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
-		if !yes && terminal.Is(a.Stdin) {
+		if q.Prompts() {
 			auditcmd.NoteLastReaders(cmd.Context(), a, c, p, versionNumbers(versions))
 		}
-		promptedAt, err := confirmLossOf(cmd, a, c, p, yes)
+		promptedAt, err := confirmLossOf(cmd, q, c, p)
 		if err != nil {
 			return dsv.Written{}, err
 		}
@@ -98,8 +98,7 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
 	cmd.Flags().BoolVar(&all, "all", false, "all versions")
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
-	return cmd
+	return q.Register(a, cmd)
 }
 
 func secretPurge(a *cmdutil.App) *cobra.Command {
@@ -116,7 +115,7 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		if hasRotationRecord {
 			a.Note("this also purges its rotation record %s", rotationRecord)
 		}
-		promptedAt, err := confirmLossOf(cmd, a, c, p, o.yes)
+		promptedAt, err := confirmLossOf(cmd, o.question, c, p)
 		if err != nil {
 			return err
 		}
@@ -166,13 +165,13 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 	}
 }
 
-// confirmLossOf is [prompt.ConfirmLoss] for one secret. It returns the offset from before its question.
-func confirmLossOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, p dsv.Path, yes bool) (dsv.Position, error) {
-	promptedAt, err := offsetIf(cmd.Context(), !yes && terminal.Is(a.Stdin), c, p)
+// confirmLossOf asks before a command destroys versions of one secret. It returns the offset from before its question.
+func confirmLossOf(cmd *cobra.Command, q prompt.Question, c *client.Client, p dsv.Path) (dsv.Position, error) {
+	promptedAt, err := offsetIf(cmd.Context(), q.Prompts(), c, p)
 	if err != nil {
 		return promptedAt, err
 	}
-	return promptedAt, prompt.ConfirmLoss(cmd.Context(), a, cmd.Name(), p, yes)
+	return promptedAt, q.Ask(p.String(), "%s in %s cannot be undone", cmd.Name(), q.App.ClusterName())
 }
 
 func versionNumbers(versions []uint) []uint64 {

@@ -18,12 +18,15 @@ import (
 )
 
 // treeOptions are the flags of the commands that delete, purge, move or undelete many secrets.
-type treeOptions struct{ recursive, dryRun, yes bool }
+type treeOptions struct {
+	recursive, dryRun bool
+	question          prompt.Question
+}
 
-func (o *treeOptions) register(cmd *cobra.Command, recursiveUsage string) {
+func (o *treeOptions) register(a *cmdutil.App, cmd *cobra.Command, recursiveUsage string) {
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, recursiveUsage)
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show what would be done")
-	cmd.Flags().BoolVar(&o.yes, "yes", false, "do not ask")
+	o.question.Register(a, cmd)
 }
 
 // removesTrees gives --recursive to a command that deletes or purges one secret.
@@ -34,7 +37,7 @@ func (o *treeOptions) removesTrees(a *cmdutil.App, cmd *cobra.Command, kind dsv.
 
 // takesTrees gives --recursive to a command for one secret. With that flag, it calls onTree with the namespace.
 func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, recursiveUsage string, onTree func(name string) error) {
-	o.register(cmd, recursiveUsage)
+	o.register(a, cmd, recursiveUsage)
 	onSecret := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, list []string) error {
 		name, hasColon := strings.CutSuffix(list[0], ":")
@@ -91,7 +94,7 @@ func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string
 	if r.Purge {
 		effect = fmt.Sprintf("this purges %s in %s, and cannot be undone", count, a.ClusterName())
 	}
-	if err := prompt.ConfirmName(ctx, a, effect, name, o.yes); err != nil {
+	if err := o.question.Ask(name, "%s", effect); err != nil {
 		return err
 	}
 	err = r.Run(ctx)

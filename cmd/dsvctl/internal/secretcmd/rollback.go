@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/cli/lifetime"
@@ -20,10 +21,11 @@ import (
 
 type rollbackOptions struct {
 	secretio.ReadOptions
-	version     uint64
-	except      []string
-	dryRun, yes bool
-	allowEnded  bool
+	version    uint64
+	except     []string
+	dryRun     bool
+	allowEnded bool
+	question   prompt.Question
 }
 
 func secretRollback(a *cmdutil.App) *cobra.Command {
@@ -86,7 +88,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	flags.AtFlag(cmd, "go back to the value as it was at this time")
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "for NS:, only show the plan")
-	cmd.Flags().BoolVar(&flags.yes, "yes", false, "do not ask")
+	flags.question.Register(a, cmd)
 	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "restore even a password that a rotation has retired")
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)

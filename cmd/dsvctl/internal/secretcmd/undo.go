@@ -15,11 +15,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
-	"github.com/dsvault/dsv/internal/cli/terminal"
 	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -60,8 +58,7 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 		a.Note("would roll back %s to %s", count, output.FormatTime(at))
 		return nil
 	}
-	effect := fmt.Sprintf("this rolls back %s to %s in %s", count, output.FormatTime(at), a.ClusterName())
-	if err := prompt.ConfirmName(ctx, a, effect, ns.String(), o.yes); err != nil {
+	if err := o.question.Ask(ns.String(), "this rolls back %s to %s in %s", count, output.FormatTime(at), a.ClusterName()); err != nil {
 		return err
 	}
 	if err := r.Run(ctx); err != nil {
@@ -138,9 +135,10 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 		a.Note("would undelete %s", count)
 		return nil
 	}
-	isScript := !o.since.IsZero() && !terminal.Interactive(a.Stdin, a.Stdout) // With --since, scripts need no --yes.
-	if err := prompt.ConfirmName(ctx, a, "this undeletes "+count+" in "+a.ClusterName(), name, o.yes || isScript); err != nil {
-		return err
+	if o.since.IsZero() || o.question.IsTyped() { // With --since, scripts need no --yes.
+		if err := o.question.Ask(name, "this undeletes %s in %s", count, a.ClusterName()); err != nil {
+			return err
+		}
 	}
 	if err := u.Run(ctx); err != nil {
 		a.Note("to try again: %s", followUp(cmd, "undelete -r %s: --since %s", name, dsv.Time{Time: u.Since}))

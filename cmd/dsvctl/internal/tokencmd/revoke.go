@@ -48,8 +48,10 @@ anybody by its text in --file.`,
 			if err != nil {
 				return err
 			}
-			if err := q.Ask(list[0], "revoking the token %s and its children in %s cannot be undone", id, a.ClusterName()); err != nil {
-				return err
+			if q.IsTyped() { // A script that answers a leak must not leave the token valid for lack of --yes.
+				if err := q.Ask(list[0], "this revokes the token %s and its children in %s", id, a.ClusterName()); err != nil {
+					return err
+				}
 			}
 			s := auth.Revocation(id)
 			if err := signing.WithSigner(a, func(sign signing.Signer) error { return signing.SendConfirmed(cmd.Context(), a, s, sign) }); err != nil {

@@ -79,7 +79,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 
 // confirmPruning makes a dry run, and asks if the real one would destroy something. source is the name to type.
 func confirmPruning(ctx context.Context, q prompt.Question, trial transfer.Sync, source string) error {
-	if !trial.Prune || !q.IsDue() {
+	if !trial.Prune || q.IsWaived() {
 		return nil
 	}
 	trial.DryRun = true

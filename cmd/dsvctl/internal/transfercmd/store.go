@@ -85,7 +85,7 @@ func (o *storeOptions) storeConfirmed(
 	}
 	replaced := replacedBy(plan)
 	lines := slices.Concat(replaced, o.overriding)
-	if len(lines) == 0 || !o.question.IsDue() {
+	if len(lines) == 0 || !o.question.IsTyped() {
 		return o.apply(ctx, a, target.Client, plan, kept)
 	}
 	a.Note("%s", strings.Join(lines, "\n"))
