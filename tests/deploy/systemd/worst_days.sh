@@ -78,6 +78,10 @@ upgrade() {
 
 rollback() {
 	play survive_bad_package
+	cut_power vault3
+	play roll_back_without vault3
+	restore_power vault3
+	play welcome_back
 	play roll_back
 }
 
@@ -143,7 +147,7 @@ everything_lost() {
 
 make_system
 make_switch
-make_workstation tests/deploy/systemd/{routine,worst_days,backups}_steps.sh
+make_workstation tests/deploy/systemd/{dead_machine,routine,worst_days,backups}_steps.sh
 add_previous_release
 for name in "${machines[@]}"; do
 	new_disk "$name"
