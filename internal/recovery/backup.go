@@ -2,7 +2,7 @@ package recovery
 
 // A backup is a series of frames:
 //
-//   - The Header, as the JSON of a storedHeader.
+//   - The Header, as JSON.
 //   - The chunks of the store. A chunk is a nonce, and rows under AES-256-GCM. The nonce is an HMAC of the rows, so
 //     rows that have not changed give the same bytes in the next backup.
 //   - The seal: an HMAC of the SHA-256 of everything before it. So nobody without the key can drop chunks, or mix those

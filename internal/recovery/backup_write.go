@@ -126,7 +126,7 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 	digest := sha256.New()
 	buffer := bufio.NewWriterSize(w, batchBytes)
 	out := io.MultiWriter(buffer, digest)
-	if err := writeJSON(out, h.stored()); err != nil {
+	if err := writeJSON(out, h); err != nil {
 		return err
 	}
 	err = cutChunks(tx, key, func(rows []*metapb.Row) error {

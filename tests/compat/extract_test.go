@@ -11,9 +11,8 @@ import (
 )
 
 // extract gets values out of the old backups with the tree's dsvctl, and proves that they have all versions.
-func (old *oldCluster) extract(t *testing.T) { old.extractBy(t, release.Tree.Bin(t)) }
-
-func (old *oldCluster) extractBy(t *testing.T, bin string) {
+func (old *oldCluster) extract(t *testing.T) {
+	bin := release.Tree.Bin(t)
 	open := slices.Concat(old.backups, []string{"--cluster", old.Layout().CustodianCluster()})
 	for _, name := range custodians {
 		open = append(open, "--key", old.Layout().CustodianKey(name))

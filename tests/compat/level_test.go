@@ -12,7 +12,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -23,13 +22,13 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	bin := release.Tree.Bin(t)
 	s := old.site
 
-	// In this set, the backups of n1 and n2 build on those of the old nodes. The old dsvctl makes that of n3 at the new level.
+	// In this set, the backups of n1 and n2 build on those of the old nodes. That of n3 has the new level.
 	across := *old
 	across.content = s.content(t)
 	old.settle(t)
 	across.backups = []string{old.continueBackups(t, 0), old.continueBackups(t, 1)}
 	old.upgradeLog(t)
-	across.backups = append(across.backups, old.backUp(t, 2, t.TempDir()))
+	across.backups = append(across.backups, old.backUpWith(t, bin, 2, t.TempDir()))
 
 	expectContent(t, s, across.content, old.samples...)
 	for _, c := range checks {
@@ -43,7 +42,6 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 			old.samples[0].finishRotations(t, s, old.bin)
 		})
 		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
-		t.Run("the old dsvctl extracts from backups of the new level", old.extractAtNewLevel)
 		t.Run("the old dsvctl obeys a lock, and keeps it", old.obeyLocks)
 	}
 	if s.level6 && !s.level7 {
@@ -57,17 +55,6 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		written.check(t, s, s.content(t))
 		compareAnswers(t, s, old.bin, bin)
 		s.mustCtl(t, old.bin, "unseal", old.Layout().CustodianKey(custodians[0]), "--check")
-	})
-	t.Run("the old dsvctl verifies a backup that has the new level", func(t *testing.T) {
-		s.mustCtl(t, old.bin, "backup", "verify", across.backups[2], "--cluster", s.lay.CustodianCluster())
-		file, err := os.Open(across.backups[2])
-		must(t, err)
-		defer file.Close()
-		backup, err := recovery.NewReader(file)
-		must(t, err)
-		if conf, err := backup.Config(); err != nil || conf.Level != meta.Level {
-			t.Errorf("it has level %d: %v", conf.Level, err)
-		}
 	})
 	t.Run("an old secret moves with its history", func(t *testing.T) {
 		token := filepath.Join(t.TempDir(), "token") // No token of 0.2 has the verb import.
@@ -85,7 +72,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	if old.release == release.LatestBelow(meta.Level) || long.Enabled() {
 		t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
 	}
-	t.Run("the old dsvctl backs up after a change only if it can verify that", func(t *testing.T) {
+	t.Run("the old dsvctl reads after a change, and keeps no backup that it cannot verify", func(t *testing.T) {
 		s.mustCtl(t, bin, "protect", "payments", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
 		old.settle(t)
 		if s.level6 {
@@ -122,20 +109,6 @@ func (old *oldCluster) endChildren(t *testing.T) {
 		})
 	}
 	s.useEndToEndChild(t, old.bin)
-}
-
-// extractAtNewLevel checks that the old dsvctl reads the rows of the new level rightly. It cannot refuse them, since
-// the header of a backup keeps that level from it.
-func (old *oldCluster) extractAtNewLevel(t *testing.T) {
-	now := *old
-	now.samples = []sample{writeSample(t, old.site, release.Tree.Bin(t), "newest")}
-	now.content = old.site.content(t)
-	old.settle(t)
-	now.backups = nil
-	for i := range old.backups {
-		now.backups = append(now.backups, old.backUp(t, i, t.TempDir()))
-	}
-	now.extractBy(t, old.bin)
 }
 
 // continueBackups has the tree's dsvctl add a backup of node i to a copy of its old ones, and returns the new file.

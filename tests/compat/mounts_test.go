@@ -14,7 +14,7 @@ import (
 
 const mountedEntry = `{"user":"mounted"}`
 
-// writeMounts adds a mount of KV version 1 with an entry, an adopted mount and a disabled one.
+// writeMounts adds a mount of KV version 1 with an entry, an adopted mount, a disabled one, and one with plain values.
 func (written *sample) writeMounts(t *testing.T, s site, bin string) {
 	t.Helper()
 	ctl := written.commands(t, s, bin)
@@ -24,6 +24,9 @@ func (written *sample) writeMounts(t *testing.T, s site, bin string) {
 	ctl("", "mount create NS/below --adopt")
 	ctl("", "mount create NS/disabled")
 	ctl("", "mount delete NS/disabled --yes")
+	if s.level8 {
+		ctl("", "mount create NS/plain --plain-values")
+	}
 }
 
 // checkMounts fails the test unless all has the enabled mounts of writeMounts, and Vault's routes honour the version.
@@ -32,6 +35,9 @@ func (written sample) checkMounts(t *testing.T, s site, all content) {
 	want := []dsv.Mount{
 		{Path: written.namespace + "/below", Version: 2, Adopted: true},
 		{Path: written.namespace + "/kv", Version: 1, Description: "classic", DefaultLeaseSeconds: 300},
+	}
+	if s.level8 {
+		want = append(want, dsv.Mount{Path: written.namespace + "/plain", Version: 2, PlainValues: new(true)})
 	}
 	got := slices.DeleteFunc(slices.Clone(all.Mounts), func(m dsv.Mount) bool { return !dsv.LiesUnder(m.Path, written.namespace) })
 	if diff := cmp.Diff(want, got); diff != "" {

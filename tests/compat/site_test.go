@@ -32,6 +32,7 @@ type site struct {
 	extended  bool // whether to write and read what only an Extended release has
 	level6    bool // the same for mounts, protected secrets and rotations
 	level7    bool // the same for locks, end-to-end issuers, attached records and trails
+	level8    bool // the same for mounts with plain values
 
 	// A site of level 6 has these for its end-to-end clients.
 	endToEndToken string // a file
@@ -43,6 +44,7 @@ func (s *site) limitTo(r *release.Release) {
 	s.extended = r.Extended()
 	s.level6 = r.HasLevel6()
 	s.level7 = r.HasLevel7()
+	s.level8 = r.HasLevel8()
 }
 
 // ctl runs the dsvctl in bin against the site, and returns its standard output. An error includes the standard error.

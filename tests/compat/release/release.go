@@ -28,6 +28,7 @@ var Supported = []*Release{
 	{Name: "0.3", Level: 5, commit: "cf7dd172fc44541d3895dddd7284924bdaea3ef1"},
 	{Name: "0.4", Level: 6, commit: "6847f10da3874c888cc5be8174147b1e99960cec"},
 	{Name: "0.5", Level: 7, commit: "1eb7fce61712d0cb266c20d7e81192370c008136"},
+	{Name: "0.6", Level: 8, commit: "97525e4113a1323d4c8242cdbf09bc94e106e324"},
 }
 
 // Latest returns the newest of the supported releases.
@@ -80,6 +81,11 @@ func (r *Release) HasLevel6() bool {
 // came with them: trails of moves, imported marks of a compromise, check digits in accessors, and practice restores.
 func (r *Release) HasLevel7() bool {
 	return r.Level >= 7
+}
+
+// HasLevel8 reports whether a supported release has mounts with plain values.
+func (r *Release) HasLevel8() bool {
+	return r.Level >= 8
 }
 
 // Short reports whether the tests of a supported release take their short form. Those before 0.3 do, unless the long
