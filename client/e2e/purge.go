@@ -19,17 +19,12 @@ import (
 type rotatedSecret struct {
 	secret, record dsv.Path
 	rights         auth.Verb // of the caller on the secret
+	mayPurge       bool      // The caller can see that the record is attached, and may destroy it.
 }
 
 // purge calls write, which makes the transaction of ops. If that purges secrets, it then purges their rotation records
 // too, as a gateway does. The records come second, because a condition may keep a secret from being purged.
 func (s *session) purge(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, write func() (dsv.BatchResult, error)) (dsv.BatchResult, error) {
-	if len(ops) > dsv.MaxBatchOps || !slices.ContainsFunc(ops, request.IsPlainPurge) {
-		return write()
-	}
-	if ns.IsZero() || slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.Key.IsZero() }) {
-		return write() // It names the fault.
-	}
 	rotated, err := s.rotationRecordsToPurge(ctx, ns, ops)
 	if err != nil {
 		return dsv.BatchResult{}, err
@@ -47,35 +42,64 @@ func (s *session) purge(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, wri
 	return result, s.purgeRotationRecords(ctx, rotated)
 }
 
+// checkDestroys fails if ops would destroy passwords that a rotation record has too, as a gateway does.
+func (s *session) checkDestroys(ctx context.Context, ns dsv.Namespace, ops []dsv.Op) error {
+	rotated, err := s.rotatedAmong(ctx, ns, ops, request.IsPlainDestroy)
+	if len(rotated) > 0 {
+		return request.RotationRecordWouldKeep(rotated[0].record, rotated[0].secret)
+	}
+	return err
+}
+
 // rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
 // could not be purged too.
-func (s *session) rotationRecordsToPurge(ctx context.Context, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {
-	secrets := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) { return dsv.Path{NS: ns, Key: op.Key}, request.IsPlainPurge(op) })
+func (s *session) rotationRecordsToPurge(ctx context.Context, ns dsv.Namespace, ops []dsv.Op) ([]rotatedSecret, error) {
+	rotated, err := s.rotatedAmong(ctx, ns, ops, request.IsPlainPurge)
+	for _, r := range rotated {
+		switch {
+		case !r.mayPurge:
+			denial := dsv.E(dsv.KindDenied, dsv.CodeDenied, "that needs a token with the destroy and list rights there")
+			return nil, request.RotationRecordWouldStay(r.record, r.secret, denial)
+		case s.isLocked(ctx, r.record.NS):
+			lock := dsv.E(dsv.KindDenied, dsv.CodeLocked, "its namespace is locked")
+			return nil, request.RotationRecordWouldStay(r.record, r.secret, lock)
+		}
+	}
+	return rotated, err
+}
+
+// rotatedAmong returns the secrets of the selected operations that have a rotation record. It returns none for a
+// transaction that will be refused anyway, because it is malformed or the caller may not destroy.
+func (s *session) rotatedAmong(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, selects func(dsv.Op) bool) (rotated []rotatedSecret, _ error) {
+	secrets := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) { return dsv.Path{NS: ns, Key: op.Key}, selects(op) })
+	isMalformed := len(ops) > dsv.MaxBatchOps || ns.IsZero() || slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.Key.IsZero() })
+	if len(secrets) == 0 || isMalformed {
+		return nil, nil
+	}
 	rights, err := s.rights(ctx, secrets)
 	if err != nil {
 		return nil, err
 	}
 	for i, secret := range secrets {
-		if !rights[i].Has(auth.Destroy) { // The holders refuse the whole transaction.
+		if !rights[i].Has(auth.Destroy) {
 			return nil, nil
 		}
-		record, found, err := s.purgeableRecordOf(ctx, secret, rights[i])
+		r, found, err := s.withRecord(ctx, secret, rights[i])
 		if err != nil {
 			return nil, err
 		}
 		if found {
-			rotated = append(rotated, rotatedSecret{secret, record, rights[i]})
+			rotated = append(rotated, r)
 		}
 	}
 	return rotated, nil
 }
 
-// purgeableRecordOf returns the rotation record that is attached to a secret, on which the caller has the given rights.
-// It fails if the caller could not purge that record.
-func (s *session) purgeableRecordOf(ctx context.Context, secret dsv.Path, rights auth.Verb) (record dsv.Path, found bool, _ error) {
+// withRecord finds the rotation record that is or may be attached to a secret, on which the caller has the given rights.
+func (s *session) withRecord(ctx context.Context, secret dsv.Path, rights auth.Verb) (none rotatedSecret, found bool, _ error) {
 	labels, visible, err := s.labelsOf(ctx, secret, rights)
 	if err != nil {
-		return record, false, err
+		return none, false, err
 	}
 	record, isRotated := attachment.RotationRecordOf(secret, labels)
 	if !visible { // The label of a record at the default path still shows that it is attached.
@@ -83,30 +107,20 @@ func (s *session) purgeableRecordOf(ctx context.Context, secret dsv.Path, rights
 		isRotated = err == nil
 	}
 	if !isRotated {
-		return record, false, nil
+		return none, false, nil
 	}
 	onRecord, err := s.rights(ctx, []dsv.Path{record})
 	if err != nil {
-		return record, false, err
+		return none, false, err
 	}
 	recordLabels, visible, err := s.labelsOf(ctx, record, onRecord[0])
 	if err != nil {
-		return record, false, err
+		return none, false, err
 	}
 	attachedTo, _ := attachment.SecretOf(record, recordLabels)
 	isAttached := attachedTo == secret
 	mayBeAttached := !visible && labels.Get(attachment.RotationRecordLabel) != ""
-	switch {
-	case !isAttached && !mayBeAttached:
-		return record, false, nil
-	case !isAttached, !onRecord[0].Has(auth.Destroy):
-		denial := dsv.E(dsv.KindDenied, dsv.CodeDenied, "that needs a token with the destroy and list rights there")
-		return record, false, request.RotationRecordWouldStay(record, secret, denial)
-	case s.isLocked(ctx, record.NS):
-		lock := dsv.E(dsv.KindDenied, dsv.CodeLocked, "its namespace is locked")
-		return record, false, request.RotationRecordWouldStay(record, secret, lock)
-	}
-	return record, true, nil
+	return rotatedSecret{secret, record, rights, isAttached && onRecord[0].Has(auth.Destroy)}, isAttached || mayBeAttached, nil
 }
 
 // labelsOf returns the labels of a secret, or none if it does not exist. visible is false if the caller's rights on the
@@ -169,7 +183,7 @@ func (s *session) repeatsRotationRecordPurge(ctx context.Context, ns dsv.Namespa
 			return false
 		}
 	}
-	return true
+	return len(ops) > 0
 }
 
 // wasPurged reports whether the holders say that a name has been empty since a purge.

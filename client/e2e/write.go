@@ -25,6 +25,9 @@ func metaOf(o client.WriteOptions) request.Meta {
 func deferToHolders(auth.Verb, dsv.Path) error { return nil }
 
 func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
+	if err := s.checkDestroys(ctx, ns, []dsv.Op{op}); err != nil {
+		return dsv.Written{}, err
+	}
 	if request.IsPlainPurge(op) {
 		result, err := s.purge(ctx, ns, []dsv.Op{op}, func() (dsv.BatchResult, error) {
 			w, err := s.write(ctx, ns, op, metaOf(o))
@@ -60,6 +63,9 @@ func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m requ
 }
 
 func (s *session) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o client.WriteOptions) (dsv.BatchResult, error) {
+	if err := s.checkDestroys(ctx, ns, ops); err != nil {
+		return dsv.BatchResult{}, err
+	}
 	return s.purge(ctx, ns, ops, func() (dsv.BatchResult, error) { return s.batch(ctx, ns, ops, metaOf(o)) })
 }
 

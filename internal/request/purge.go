@@ -14,6 +14,17 @@ func IsPlainPurge(op dsv.Op) bool {
 	return op.Kind == dsv.OpPurge && op.MovedTo == "" && op.SyncMark == ""
 }
 
+// IsPlainDestroy reports whether op is a destroy that is not part of a synchronization, which only repeats what its
+// source has done. Such a destroy is refused while its secret has a rotation record.
+func IsPlainDestroy(op dsv.Op) bool { return op.Kind == dsv.OpDestroy && op.SyncMark == "" }
+
+// RotationRecordWouldKeep refuses to destroy versions of a secret that has a rotation record. Each version of that
+// record has up to three passwords, and only a reader could tell which.
+func RotationRecordWouldKeep(record, secret dsv.Path) error {
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the rotation record %s would keep the passwords of %s. "+
+		"Purge that record first, and run dsvctl rotate init after the destroy to make a new one", record, secret))
+}
+
 // SecretOfPurgedRecord returns the secret whose rotation record op would purge, if that lies at its default path.
 func SecretOfPurgedRecord(ns dsv.Namespace, op dsv.Op) (dsv.Path, bool) {
 	secret, isRecord := attachment.SecretOf(dsv.Path{NS: ns, Key: op.Key}, attachment.Under(attachment.DefaultRoot).Labels)

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/migrate"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // RotationRecords finds the rotation records of secrets. A rotation record contains the passwords of its secret too.
@@ -52,7 +53,7 @@ func (r RotationRecords) find(ctx context.Context, secret dsv.Path, labels dsv.L
 	case isDenied && labels.Get(attachment.RotationRecordLabel) != "":
 		return nil, faultOf(path, dsv.CodeDenied, "has the passwords of %s too, and needs a token with the same rights", secret), nil
 	case isDenied:
-		r.noteUnreadable(secret, path)
+		r.Note("note: if %s has a rotation record, such as %s, its passwords remain there. This token cannot check that", secret, path)
 		return nil, nil, nil
 	case record == nil:
 		return nil, nil, err
@@ -64,17 +65,14 @@ func (r RotationRecords) find(ctx context.Context, secret dsv.Path, labels dsv.L
 	return record, nil, nil
 }
 
-func (r RotationRecords) noteUnreadable(secret, record dsv.Path) {
-	r.Note("note: if %s has a rotation record, such as %s, its passwords remain there. This token cannot check that", secret, record)
-}
-
-// findByPath is like find, but first reads the secret's labels.
+// findByPath is like find, but first reads the secret's labels. If the token may not, that is left to the gateway.
 func (r RotationRecords) findByPath(ctx context.Context, secret dsv.Path) (*migrate.Listed, *dsv.Fault, error) {
 	own, err := r.describe(ctx, secret)
-	if dsv.KindOf(err) == dsv.KindDenied {
-		if usual, err := attachment.RotationRecordUnder(attachment.DefaultRoot, secret); err == nil {
-			r.noteUnreadable(secret, usual)
-		}
+	switch isDenied := dsv.KindOf(err) == dsv.KindDenied; {
+	case isDenied && r.Client.EndToEnd():
+		return nil, nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a rotation record may have the passwords of "+secret.String()+
+			" too: to look for it, an end-to-end token needs the list or the history right")
+	case isDenied:
 		return nil, nil, nil
 	}
 	if own == nil {
@@ -90,16 +88,12 @@ func (r RotationRecords) IsWithheld(ctx context.Context, p dsv.Path) bool {
 	return err == nil || dsv.KindOf(err) == dsv.KindNotFound
 }
 
-// WarnBeforeDestroy warns that the rotation record of a secret keeps the passwords of the versions that
-// are to be destroyed.
-func (r RotationRecords) WarnBeforeDestroy(ctx context.Context, secret dsv.Path) error {
-	const warning = "WARNING: the rotation record %s has these passwords too, and keeps them: see dsvctl secret history %[1]s"
-	record, fault, err := r.findByPath(ctx, secret)
-	switch {
-	case record != nil:
-		r.Note(warning, record.Path)
-	case fault != nil:
-		r.Note(warning, fault.Name)
+// CheckDestroy fails if a secret has a rotation record, which would keep the passwords of the destroyed versions.
+// The destroy itself is refused too, but only after the user has confirmed it.
+func (r RotationRecords) CheckDestroy(ctx context.Context, secret dsv.Path) error {
+	record, _, err := r.findByPath(ctx, secret)
+	if record != nil {
+		return request.RotationRecordWouldKeep(record.Path, secret)
 	}
 	return err
 }

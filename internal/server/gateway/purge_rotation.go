@@ -56,6 +56,24 @@ func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bo
 	return record, found, err
 }
 
+// checkDestroys fails if ops would destroy passwords that a rotation record has too.
+func (sec *Secrets) checkDestroys(ns dsv.Namespace, ops []dsv.Op) error {
+	for _, op := range ops {
+		if !request.IsPlainDestroy(op) {
+			continue
+		}
+		secret := dsv.Path{NS: ns, Key: op.Key}
+		record, found, err := sec.rotationRecordOf(secret)
+		if err != nil {
+			return err
+		}
+		if found {
+			return request.RotationRecordWouldKeep(record, secret)
+		}
+	}
+	return nil
+}
+
 // rotationRecordsToPurge returns the secrets that ops purge and that have a rotation record. It fails if such a record
 // could not be purged too.
 func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []dsv.Op) (rotated []rotatedSecret, _ error) {

@@ -66,10 +66,15 @@ func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Met
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
 }
 
-// runOps runs the transaction that req has for ops. A purge also takes rotation records along.
+// runOps runs the transaction that req has for ops. A purge also takes rotation records along, and a destroy
+// leaves none behind.
 func (sec *Secrets) runOps(
 	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
 ) ([]dsv.Written, dsv.Position, error) {
+	if err := sec.checkDestroys(req.NS, ops); err != nil {
+		s.auditWrites(req, nil, err)
+		return nil, dsv.Position{}, err
+	}
 	if slices.ContainsFunc(ops, request.IsPlainPurge) {
 		return sec.runPurge(ctx, s, req, ops, compare)
 	}

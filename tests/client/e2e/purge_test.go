@@ -51,6 +51,19 @@ func TestAPurgeTakesTheRotationRecordAlong(t *testing.T) {
 	}
 }
 
+func TestADestroyLeavesNoPasswordInTheRotationRecord(t *testing.T) {
+	ctx, c := t.Context(), endToEnd(t)
+	secret, record := rotated(t, c, fresh("safe"), "safe/records")
+	_, err := c.Destroy(ctx, secret, []uint64{1}, nil)
+	wantError(t, err, dsv.CodeExists, "would keep the passwords")
+	_, err = c.Batch(ctx, secret.NS, []dsv.Op{{Kind: dsv.OpDestroy, Key: secret.Key, All: true}}, nil)
+	wantError(t, err, dsv.CodeExists, "would keep the passwords")
+	must(c.Get(ctx, secret, nil))
+
+	must(c.Purge(ctx, record, nil))
+	must(c.Destroy(ctx, secret, []uint64{1}, nil))
+}
+
 func TestAPurgeLeavesWhatIsNotAttached(t *testing.T) {
 	ctx, c := t.Context(), endToEnd(t)
 	secret := in(fresh("safe"), "DB")

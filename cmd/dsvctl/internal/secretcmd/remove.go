@@ -73,13 +73,18 @@ func secretDestroy(a *cmdutil.App) *cobra.Command {
 	var q prompt.Question
 	cmd := writeCommand(a, &cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: cmdutil.Args(1, 1),
+		Long: `Destroy versions of a secret permanently. At a terminal, the command first names
+those who may still use them.
+
+A password that dsvctl rotate keeps in a rotation record is refused. Purge that
+record first, and run dsvctl rotate init after the destroy.`,
 		Example: "  dsvctl secret destroy shop/prod:STRIPE_KEY --versions 1,2",
 	}, printChanged(a, "destroyed", &versions), func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, cmdutil.Usage("name the versions with --versions, or give --all")
 		}
 		rotationRecords := transfer.RotationRecords{Client: c, Note: a.Note}
-		if err := rotationRecords.WarnBeforeDestroy(cmd.Context(), p); err != nil {
+		if err := rotationRecords.CheckDestroy(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
 		if q.Prompts() {

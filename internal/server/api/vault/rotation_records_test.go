@@ -32,7 +32,12 @@ func testPurgesTakeRotationRecordsAlong(t *testing.T, u user) {
 		},
 	} {
 		secret := u.rotated(t, ns)
-		u.want(t, "PUT "+ns+`/destroy/db {"versions":[1]}`, 200, "kept/"+ns+":db has these passwords too")
+		u.want(t, "PUT "+ns+`/destroy/db {"versions":[1]}`, 400, "kept/"+ns+":db would keep the passwords")
+		destroy := dsv.Op{Kind: dsv.OpDestroy, Key: secret.Key, All: true}
+		if _, err := u.native.Batch(t.Context(), secret.NS, []dsv.Op{destroy}, nil); dsv.KindOf(err) != dsv.KindConflict {
+			t.Errorf("a batch that destroys %s: %v", secret, err)
+		}
+		u.want(t, "GET "+ns+"/data/db", 200, "")
 		purge(secret)
 		u.want(t, "GET "+ns+"/metadata/db", 404, "")
 		u.want(t, "GET kept/"+ns+"/metadata/db", 404, "")

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/base/parse"
 )
 
@@ -53,13 +52,8 @@ func onVersions(kind dsv.OpKind) func(*call) error {
 
 // writeIgnoringMissing applies an operation for which a missing secret is no error.
 func (c *call) writeIgnoringMissing(op dsv.Op) error {
-	written, err := c.write(op)
-	if err != nil && !isAbsent(err) {
+	if _, err := c.write(op); err != nil && !isAbsent(err) {
 		return err
-	}
-	rotationRecord, isRotated := attachment.RotationRecordOf(c.Path, written.Labels)
-	if op.Kind == dsv.OpDestroy && isRotated && written.Labels.Get(attachment.RotationRecordLabel) != "" {
-		c.warn("The rotation record " + rotationRecord.String() + " has these passwords too, and keeps them.")
 	}
 	return c.replyEmpty()
 }
