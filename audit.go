@@ -169,6 +169,9 @@ type AuditGap struct {
 type AuditEvents struct {
 	Events []AuditEvent `json:"events"`
 	Next   string       `json:"next,omitempty"` // continues the list; empty on the last page
+	// IsToken means that the filter's Caller is a token, which may be revoked or never used. It is set only for those
+	// who may audit all namespaces.
+	IsToken bool `json:"is_token,omitempty"`
 	AuditCoverage
 }
 

@@ -24,7 +24,7 @@ type AuditVerdict string
 const (
 	AuditNobodyBehind   AuditVerdict = "nobody_behind"
 	AuditSomebodyBehind AuditVerdict = "somebody_behind"
-	AuditUndecided      AuditVerdict = "undecided" // nobody is known to be behind, but reads may be missing
+	AuditUndecided      AuditVerdict = "undecided" // nobody is known to be behind, but the audit log cannot rule it out
 )
 
 // AuditReaders sorts the readers of some secrets by their last reads. Each list is sorted by secret, caller and replica.
@@ -35,11 +35,11 @@ type AuditReaders struct {
 	Behind []AuditReader `json:"behind"`
 	// Current are those whose last read was of the current version.
 	Current []AuditReader `json:"current"`
-	// Ended are replicas that would be Behind, but whose logins have run out. Most of them no longer exist, so they do not
-	// count. They are left out if there are too many.
+	// Ended are replicas that would be Behind, but whose logins have run out while another replica of their caller has
+	// read the current version. They do not count, and are left out if there are too many.
 	Ended []AuditReader `json:"ended"`
-	// Uncertain are the reads that were only counted, and the replicas that would be Ended if no login were missing from
-	// the audit log.
+	// Uncertain are the reads that were only counted, the earlier reads of callers that are Shared, and the replicas
+	// that have fallen silent without being Ended.
 	Uncertain []AuditReader `json:"uncertain"`
 
 	// Partial means that the caller may audit only some of the secrets that it has asked about.

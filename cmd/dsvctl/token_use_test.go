@@ -37,6 +37,8 @@ func TestExposedFindsWritesAtAnOldNode(t *testing.T) {
 			fmt.Fprintf(w, page, `"events": [
 				{"operation": "put", "outcome": "ok", "namespace": "shop", "key": "STORED", "version": 3, "last": "2027-01-01T00:00:00Z"},
 				{"operation": "put", "outcome": "denied", "namespace": "shop", "key": "REFUSED", "last": "2027-01-01T00:00:00Z"}]`)
+		case r.URL.Path == "/v1/audit/events" && !query.Has("operation"):
+			fmt.Fprintf(w, page, `"events": [{"operation": "login", "outcome": "ok", "caller_name": "bea"}]`)
 		default:
 			fmt.Fprintf(w, page, `"reads": [], "events": []`)
 		}

@@ -52,7 +52,7 @@ func (w *world) queries(t *testing.T) {
 	has(t, w.ctl(t, 0, "secret", "history", "shop:K0"), "READ BY", `\(ci\) 1 2 20`)
 	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 current yes 2", "shop:K1 1 past maybe 1", "shop:K2 1 current yes", "!K3")
 	has(t, w.ctl(t, 0, "audit", "exposed", ci, "--current"), "shop:K0", "!shop:K1")
-	has(t, w.ctl(t, 0, "audit", "unused", "-n", "shop"), "!K[012]", "shop:K3 1 -", "shop:K4 2 -", "the records begin at", "!WARNING")
+	has(t, w.ctl(t, 0, "audit", "unused", "-n", "shop", "--for", "1ns"), "shop:K0 1 20", "shop:K3 1 -", "shop:K4 2 -", "!WARNING")
 	has(t, w.ctl(t, 0, "audit", "list", "--limit", "200"), "!UNREPORTED", "!GET /v1/cluster",
 		`\(ci\) read shop:K0 1 ok 1 127.0.0.1 n2`, `\(ci\) read shop:K1 1 ok 1 127.0.0.1 n3`, `metadata shop:K3 - ok`,
 		`read shop:K9 - not_found`, `read shop:K8 - not_found`, `\(ci\) delete shop:K0 - denied 1 `, `- request - - unauthenticated`,

@@ -44,6 +44,20 @@ func CallerSince(tx store.Txn, caller string) (micros int64, _ error) {
 	return micros, err
 }
 
+// HadToken reports whether caller, as in CallerSince, is a token that exists or has been revoked.
+func HadToken(tx store.Txn, caller string) (had bool, _ error) {
+	if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
+		t, err := Token(tx, id)
+		return t.GetCreatedUs() != 0, err // Any id can be revoked, and then has a tombstone without a time.
+	}
+	visit := func(t *metapb.Token) error {
+		had = had || caller != "" && t.GetName() == caller
+		return nil
+	}
+	err := errors.Join(activeTokens.Each(tx, visit), revokedTokens.Each(tx, visit))
+	return had, err
+}
+
 func hadBindings(tx store.Txn) (had bool, _ error) {
 	active := bindings.Each(tx, func(*metapb.PolicyItem) error {
 		had = true

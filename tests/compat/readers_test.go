@@ -66,7 +66,7 @@ func TestReadersDuringAnUpgrade(t *testing.T) {
 	expect(4, behind, 1, "too old")
 	expect(4, rotate, 0, "(web) has read version 1")
 	read(0, "a")
-	expect(0, behind, 0, "replicas cannot be told apart for web")
+	expect(0, behind, 6, "replicas cannot be told apart")
 
 	upgrade(2, 3, 4)
 	old.upgradeLog(t)

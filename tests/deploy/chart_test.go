@@ -107,6 +107,7 @@ func TestChart(t *testing.T) {
 		"missing property 'driver'":                 {four, image, "--set=stores.n1.volume=false"},
 		"n9, which is no node":                      {four, image, "--set=backup.nodes.n9.out=s3://b,backup.nodes.n9.envSecret=b"},
 		"rotation/fingerprint":                      {four, image, "--set=rotation.fingerprint=5e1f"},
+		"needs rotation.gatewayTokenFile":           {four, image, "--set=rotation.secret=r,rotation.fingerprint=" + strings.Repeat("5e1f", 16)},
 		"cluster.yaml has no keeper":                {four, image, "--set=keeper.beside.n1=n2"},
 		"cluster.yaml has no node k2":               {four, image, "--set=keeper.beside.k1=k2"},
 		"both k1 and k3 beside n1":                  {four, image, "--set=keeper.beside.k1=n1,keeper.beside.k3=n1"},

@@ -61,7 +61,7 @@ rotation:
   secret: ""
   # For protected secrets: the fingerprint that dsvctl protect prints. The token must then be end-to-end.
   fingerprint: ""
-  # With a fingerprint: the file of that Secret with a second, ordinary token, with which a pass waits for readers.
+  # Required with a fingerprint: the file of that Secret with a second, ordinary token that has the audit right.
   gatewayTokenFile: ""
   schedule: "*/5 * * * *"
   image: "" # with dsvctl and a shell, for the target command; "" is the image above

@@ -83,9 +83,10 @@ func (q *Query) Readers(ctx context.Context, f dsv.AuditFilter, present Present)
 			answer.Behind = append(answer.Behind, r)
 		case ttl > 0 && !isReplaced(r) && time.Since(present.ChangedAt(r.Namespace, r.Key)) < ttl: // Its restart may be yet to come.
 			answer.Behind = append(answer.Behind, r)
-		case recent().areComplete:
+		case isReplaced(r) && recent().areComplete:
 			answer.Ended = append(answer.Ended, r)
 		default:
+			r.Shared = false // The doubt is about its silence.
 			answer.Uncertain = append(answer.Uncertain, r)
 		}
 	}

@@ -78,7 +78,7 @@ func TestTheLastReadCounts(t *testing.T) {
 		c.readVersion(service, 1, "n1", "n2", "n3")
 		c.wantVerdict("the old version", "somebody_behind [service/] [] []")
 		c.readVersion(service, 2)
-		c.wantVerdict("the new version", "nobody_behind [] [] []")
+		c.wantVerdict("the new version, maybe by another program", "undecided [] [] [service/]")
 		time.Sleep(5 * time.Second) // The chain of n1 is copied.
 		c.readVersion(service, 1, "n1", "n4", "n5")
 		c.wantVerdict("a folded read of the old one", "somebody_behind [service/] [] []")
@@ -86,11 +86,13 @@ func TestTheLastReadCounts(t *testing.T) {
 		c.wantVerdict("without the gateway's count", "somebody_behind [service/] [] []")
 
 		c.set(func() { c.nodes["n1"].down = false })
+		time.Sleep(2 * time.Minute)
+		restart := time.Now()
 		c.readVersion(service, 2)
 		c.takeDown("n4", "n5")
-		c.wantVerdict("fewer than k nodes down", "nobody_behind [] [] []")
+		same(t, "fewer than k nodes down", c.verdict(restart, 0), "nobody_behind [] [] []")
 		c.takeDown("n3")
-		c.wantVerdict("k nodes down", "undecided [] [] []")
+		same(t, "k nodes down", c.verdict(restart, 0), "undecided [] [] []")
 	})
 }
 
@@ -125,7 +127,7 @@ func TestALapsedReplicaCountsUntilItMayHaveRestarted(t *testing.T) {
 		c.readVersion(service, 2)
 		c.wantVerdict("only another caller has the new value", "somebody_behind [web/a] [] []")
 		time.Sleep(loginTTL)
-		c.wantVerdict("not for ever", "nobody_behind [] [web/a] []")
+		c.wantVerdict("it is gone, or logs in only at its start", "undecided [] [] [web/a]")
 		c.changedAt = time.Now()
 		c.readVersion(pod("b"), 2)
 		c.wantVerdict("another replica has taken its place", "nobody_behind [] [web/a] []")

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Question names the secrets whose readers are wanted.
@@ -56,6 +57,7 @@ func (q Question) Answer(found dsv.AuditReads) dsv.AuditReaders {
 				answer.Behind = append(answer.Behind, r)
 			}
 		}
+		answer.Uncertain = append(answer.Uncertain, sharedReads(uses)...)
 	}
 	for _, sum := range sums {
 		isLater := func(use dsv.AuditUse) bool { return use.Last.After(sum.Last.Time) }
@@ -106,6 +108,17 @@ func lastReads(uses []dsv.AuditUse) (last []dsv.AuditReader) {
 	return last
 }
 
+// sharedReads returns the earlier reads of old versions by a caller whose replicas cannot be told apart. A later read
+// may have come from another program, so it does not show that they have ended.
+func sharedReads(uses []dsv.AuditUse) []dsv.AuditReader {
+	last := lastReads(uses)[0]
+	return lists.FilterMap(uses, func(use dsv.AuditUse) (dsv.AuditReader, bool) {
+		earlier := last
+		earlier.AuditUse = use
+		return earlier, last.Shared && use.State != dsv.VersionCurrent && use.Last.Before(last.Last.Time)
+	})
+}
+
 // Replaced returns a function that reports whether another replica of a reader's caller is among those that are up to
 // date with the same secret. If none is, a replica whose login has run out may well be a program that logs in only at its start.
 func Replaced(upToDate []dsv.AuditReader) func(dsv.AuditReader) bool {
@@ -125,7 +138,7 @@ func Judge(answer dsv.AuditReaders) dsv.AuditReaders {
 	switch {
 	case len(answer.Behind) > 0:
 		answer.Verdict = dsv.AuditSomebodyBehind
-	case MayLackReads(answer):
+	case len(answer.Uncertain) > 0, !AreComplete(answer.AuditCoverage), answer.Partial, answer.NoSecret:
 		answer.Verdict = dsv.AuditUndecided
 	default:
 		answer.Verdict = dsv.AuditNobodyBehind
@@ -136,11 +149,6 @@ func Judge(answer dsv.AuditReaders) dsv.AuditReaders {
 // Lists returns the lists of an answer.
 func Lists(answer *dsv.AuditReaders) []*[]dsv.AuditReader {
 	return []*[]dsv.AuditReader{&answer.Behind, &answer.Current, &answer.Ended, &answer.Uncertain}
-}
-
-// MayLackReads reports whether others may be behind than those that an answer lists.
-func MayLackReads(answer dsv.AuditReaders) bool {
-	return !AreComplete(answer.AuditCoverage) || answer.Partial || answer.NoSecret || len(answer.Uncertain) > 0
 }
 
 // AreComplete reports whether an answer has every read of a value. It also handles the answer of an earlier release,

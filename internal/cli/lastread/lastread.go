@@ -5,13 +5,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/audit/readers"
-	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Ask is [client.Client.AuditReaders], but also works with a node that lacks that route. Such a node tells no replicas
@@ -25,22 +26,52 @@ func Ask(ctx context.Context, c *client.Client, f dsv.AuditFilter) (dsv.AuditRea
 	return readers.Question{AuditFilter: f}.Answer(found), err
 }
 
-// EndedWarning returns a warning about replicas whose logins have run out, or "" if there are none.
-func EndedWarning(ended []dsv.AuditReader) string {
-	if len(ended) == 0 {
-		return ""
-	}
-	newestFirst := slices.SortedStableFunc(slices.Values(ended), func(a, b dsv.AuditReader) int { return b.Last.Compare(a.Last.Time) })
-	return "replicas whose logins have expired are not counted, but any that is still running has the old value: " + Names(newestFirst)
+// Except has the patterns of readers to leave out. A pattern names a caller, a replica or NS:KEY, and * matches any text.
+type Except []string
+
+// IsValid reports whether no pattern is empty or malformed.
+func (e Except) IsValid() bool {
+	return !slices.ContainsFunc(e, func(pattern string) bool {
+		_, err := path.Match(pattern, "")
+		return err != nil || pattern == ""
+	})
 }
 
-// SharedWarning returns a warning about those of the readers whose replicas cannot be told apart, or "" if there are none.
-func SharedWarning(upToDate []dsv.AuditReader) string {
-	shared := lists.FilterMap(upToDate, func(r dsv.AuditReader) (dsv.AuditReader, bool) { return r, r.Shared })
-	if len(shared) == 0 {
-		return ""
+// Matches reports whether a reader is left out.
+func (e Except) Matches(r dsv.AuditReader) bool {
+	return slices.ContainsFunc(e, func(pattern string) bool {
+		names := []string{r.Caller, r.CallerName, r.Replica}
+		if strings.Contains(pattern, ":") && r.Key != "" { // A pattern for callers must not hide a secret by chance.
+			names = append(names, r.Namespace+":"+r.Key)
+		}
+		return slices.ContainsFunc(names, func(name string) bool { return matchesName(pattern, name) })
+	})
+}
+
+// matchesName is [path.Match] with a * that also matches the slashes in a name.
+func matchesName(pattern, name string) bool {
+	withoutSlashes := strings.NewReplacer("/", "\x00")
+	matches, _ := path.Match(withoutSlashes.Replace(pattern), withoutSlashes.Replace(name))
+	return name == pattern || name != "" && matches
+}
+
+// Doubts says why the uncertain readers of an answer may have an old value, in one sentence for each reason.
+func Doubts(uncertain []dsv.AuditReader) (doubts []string) {
+	byReason := map[string][]dsv.AuditReader{}
+	for _, r := range uncertain {
+		reason := "replicas have fallen silent, but may still run with an old value: "
+		switch {
+		case r.Summed:
+			reason = "callers made too many requests to be logged in full, so they may have read any version: "
+		case r.Shared:
+			reason = "replicas cannot be told apart, so one that shares a token or login may still have an old value: "
+		}
+		byReason[reason] = append(byReason[reason], r)
 	}
-	return "replicas cannot be told apart for " + Names(shared) + ": if several programs share one identity, some may still have the old value"
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		doubts = append(doubts, reason+Names(byReason[reason]))
+	}
+	return doubts
 }
 
 // Names lists the first few different readers, and counts the others.
@@ -49,7 +80,7 @@ func Names(list []dsv.AuditReader) string {
 	var shown []string
 	seen := map[string]bool{}
 	for _, r := range list {
-		name := cmp.Or(r.CallerName, r.Caller)
+		name := cmp.Or(r.CallerName, r.Caller, "a caller")
 		if r.Replica != "" {
 			name = r.Replica + " of " + name
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
+	"github.com/dsvault/dsv/internal/cli/lastread"
 	"github.com/dsvault/dsv/internal/cli/rotate/command"
 	"github.com/dsvault/dsv/internal/cli/rotate/mysql"
 	"github.com/dsvault/dsv/internal/cli/rotate/postgres"
@@ -34,11 +35,12 @@ const (
 type Entry struct {
 	Secret         dsv.Path
 	Record         dsv.Path
-	Target         target.Target // nil for a random value, which needs no rotation record either
-	Every          time.Duration // from one publication to the next rotation
-	Wait           time.Duration // for callers that still use the password which a rotation revokes
-	Grace          time.Duration // after that, until the secret is overdue
-	Timeout        time.Duration // of each step at the target
+	Target         target.Target   // nil for a random value, which needs no rotation record either
+	Every          time.Duration   // from one publication to the next rotation
+	Wait           time.Duration   // how long callers that use the password which a rotation revokes are no failure
+	Except         lastread.Except // callers that hold no rotation back
+	Grace          time.Duration   // after that, until the secret is overdue
+	Timeout        time.Duration   // of each step at the target
 	PasswordFormat PasswordFormat
 }
 
@@ -71,6 +73,7 @@ type spec struct {
 	Timeout *time.Duration `yaml:"timeout"`
 	Length  *int           `yaml:"length"`
 	Symbols string         `yaml:"symbols"`
+	Except  []string       `yaml:"except"`
 
 	Postgres *postgres.Target `yaml:"postgres"`
 	MySQL    *mysql.MySQL     `yaml:"mysql"`
@@ -165,6 +168,7 @@ func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry,
 		Secret:         secret,
 		Every:          s.Every,
 		Wait:           valueOr(s.Wait, min(defaultWait, s.Every)),
+		Except:         s.Except,
 		Grace:          valueOr(s.Grace, defaultGrace),
 		Timeout:        valueOr(s.Timeout, defaultTimeout),
 		PasswordFormat: PasswordFormat{Length: valueOr(s.Length, defaultLength), Symbols: s.Symbols},
@@ -178,6 +182,9 @@ func (s *spec) entry(secret dsv.Path, records dsv.Namespace, dir string) (Entry,
 	)
 	if err != nil {
 		return e, err
+	}
+	if !e.Except.IsValid() {
+		return e, dsv.Invalid("except", "has an empty or malformed pattern")
 	}
 	if auth.PrefixOf(records).Covers(secret.NS) {
 		return e, dsv.Invalid("", "is in "+records.String()+`, which holds the rotation records: set "records" to another namespace`)

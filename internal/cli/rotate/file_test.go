@@ -72,6 +72,7 @@ func TestAFaultHasItsLine(t *testing.T) {
 		{"every: 30d", "wait: 1d", "line 3: secrets.a:DB.every: must be a time"},
 		{"every: 30d", "evry: 30d", "line 3: .* is not a known key"},
 		{"every: 30d", "every: 30d\n    random: {length: 20}", "line 4: .* is not a known key: use {}"},
+		{"every: 30d", "every: 30d\n    except: ['[web']", "line 4: .* malformed pattern"},
 		{"every: 30d", "every: 30d\n    length: 8", "line 4: .* from 16 to 256"},
 		{"every: 30d", "every: 30d\n    symbols: a!", "line 4: .* must list some of"},
 		{"every: 30d", "every: 30d\n    random: {}", "line 3: .* exactly one of"},

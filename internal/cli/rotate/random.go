@@ -39,7 +39,7 @@ func (j *job) rotateRandom(ctx context.Context) error {
 		err = j.findSuccessor(ctx, secret)
 	}
 	if err == nil && j.Now {
-		j.mayBreakReaders(ctx, toRevoke, forcedAuditTimeout)
+		j.reportReaders(ctx, toRevoke)
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package rotate
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/lastread"
+	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // These are the timeouts for a query of the audit log.
@@ -23,31 +25,34 @@ const (
 // versionRange is the versions of a secret from first to last. It is empty if first is 0.
 type versionRange struct{ first, last uint64 }
 
-// mayBreakReaders adds to the result the callers whose last read was of a version in toRevoke.
-// It reports whether the rotation should wait, either for those callers or for an audit log that does not answer.
-// A problem that waiting cannot solve is only a warning.
-func (j *job) mayBreakReaders(ctx context.Context, toRevoke versionRange, timeout time.Duration) bool {
+// checkReaders adds to the result the callers whose last read was of a version in toRevoke. It fails if there
+// may be others, with KindDenied if the job may not look for them.
+func (j *job) checkReaders(ctx context.Context, toRevoke versionRange, timeout time.Duration) error {
 	if toRevoke.first == 0 {
-		return false
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	const unknown = "cannot tell who still uses the previous password"
+	const unknown = "cannot tell who still uses the previous password: "
+	denial := func(advice string) error { return dsv.E(dsv.KindDenied, dsv.CodeDenied, unknown+advice) }
 	switch err := j.findReaders(ctx, toRevoke); {
 	case err == nil:
-		return len(j.result.Readers) > 0
+		return nil
 	case dsv.CodeOf(err) == client.CodeNeedsGateway:
-		j.warn("%s: in end-to-end mode that needs a second, ordinary token with the audit right, as in DSV_GATEWAY_TOKEN_FILE", unknown)
-		return false
+		return denial("in end-to-end mode that needs a second, ordinary token with the audit right, as in DSV_GATEWAY_TOKEN_FILE")
 	case dsv.KindOf(err) == dsv.KindDenied && j.client.EndToEnd():
-		j.warn("%s: the second token lacks the audit right", unknown)
-		return false
+		return denial("the second token lacks the audit right")
 	case dsv.KindOf(err) == dsv.KindDenied:
-		j.warn("%s: this token lacks the audit right", unknown)
-		return false
+		return denial("this token lacks the audit right")
 	default:
-		j.warn("%s: %v", unknown, err)
-		return !isAbsent(err) // A node of an early release has no such route.
+		return fmt.Errorf("%s%w", unknown, err)
+	}
+}
+
+// reportReaders names those whom a forced rotation has cut off.
+func (j *job) reportReaders(ctx context.Context, revoked versionRange) {
+	if err := j.checkReaders(ctx, revoked, forcedAuditTimeout); err != nil {
+		j.warn("%v", err)
 	}
 }
 
@@ -60,35 +65,47 @@ func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 	if err != nil {
 		return err
 	}
-	if readers.MayLackReads(answer) {
-		j.warn("the audit log is incomplete, so unknown callers may use the previous password: see dsvctl audit readers %s", j.Secret)
-	}
 
-	all := slices.Concat(answer.Behind, answer.Current, answer.Uncertain)
 	isWorker := j.workersAmong(ctx, toRevoke, since)
 	ofPrograms := func(list []dsv.AuditReader, selects func(dsv.AuditReader) bool) []dsv.AuditReader {
-		return lists.FilterMap(list, func(r dsv.AuditReader) (dsv.AuditReader, bool) { return r, selects(r) && !isWorker(r) })
+		return lists.FilterMap(list, func(r dsv.AuditReader) (dsv.AuditReader, bool) {
+			return r, selects(r) && !j.Except.Matches(r) && !isWorker(r)
+		})
 	}
-	upToDate := ofPrograms(all, func(r dsv.AuditReader) bool { return r.Version > toRevoke.last })
-	behind := ofPrograms(all, toRevoke.mayBeUsedBy)
-	ended := ofPrograms(answer.Ended, toRevoke.mayBeUsedBy)
-	isReplaced := readers.Replaced(upToDate)
-	behind = append(behind, slices.DeleteFunc(slices.Clone(ended), isReplaced)...)
-	ended = ofPrograms(ended, isReplaced)
-	j.result.Notes = nil
-	if shared := lastread.SharedWarning(upToDate); shared != "" {
-		j.result.Notes = append(j.result.Notes, shared)
-	}
+	// A caller with several programs looks like one that has restarted, so only its last read can hold a rotation back.
+	silent := slices.DeleteFunc(slices.Clone(answer.Uncertain), func(r dsv.AuditReader) bool { return r.Shared })
+	shared := ofPrograms(answer.Uncertain, func(r dsv.AuditReader) bool { return r.Shared && toRevoke.mayBeUsedBy(r) })
+	behind := ofPrograms(slices.Concat(answer.Behind, answer.Current, silent), toRevoke.mayBeUsedBy)
+	isReplaced := readers.Replaced(answer.Current)
+	behind = append(behind, slices.DeleteFunc(ofPrograms(answer.Ended, toRevoke.mayBeUsedBy), isReplaced)...)
+	j.result.Notes = lastread.Doubts(shared)
 	if servers := ofPrograms(behind, toRevoke.acceptsBoth); j.Target == nil && len(servers) > 0 {
 		j.result.Notes = append(j.result.Notes,
 			lastread.Names(servers)+" read the previous value along with the current one, as servers do, so rotation does not wait for that")
 		behind = slices.DeleteFunc(behind, toRevoke.acceptsBoth)
 	}
 	j.result.Readers = lists.Map(behind, func(r dsv.AuditReader) dsv.AuditUse { return r.AuditUse })
-	if len(ended) > 0 {
-		j.warn("%s", lastread.EndedWarning(ended))
+
+	if summed := ofPrograms(answer.Uncertain, func(r dsv.AuditReader) bool { return r.Summed }); len(summed) > 0 {
+		return fmt.Errorf("%s. If they do not use it, add them to except in the file", lastread.Doubts(summed)[0])
+	}
+	switch coverage := answer.AuditCoverage; {
+	case readers.AreComplete(coverage):
+	case lacksOnlyExpired(coverage):
+		j.result.Notes = append(j.result.Notes, "the audit log keeps only the reads since "+output.FormatTime(coverage.ReadsCompleteSince))
+	default:
+		return fmt.Errorf("the audit log is incomplete. See dsvctl audit readers %s, and if those records are lost, rotate once with --now", j.Secret)
 	}
 	return nil
+}
+
+// lacksOnlyExpired reports whether the audit log has all reads that it is meant to keep. Two long periods reach back
+// further than that, so waiting would never help.
+func lacksOnlyExpired(c dsv.AuditCoverage) bool {
+	explains := func(g dsv.AuditGap) bool {
+		return g.Kind == dsv.AuditExpired && !g.Until.Before(c.ReadsCompleteSince.Time)
+	}
+	return !c.ReadsCompleteSince.IsZero() && slices.ContainsFunc(c.Gaps, explains)
 }
 
 // mayBeUsedBy reports whether a reader has read one of the versions or a later one, and last read no later one.

@@ -42,7 +42,7 @@ type Result struct {
 	Secret  string   `json:"secret"`
 	State   string   `json:"state"`
 	Version uint64   `json:"version,omitempty"`
-	Next    dsv.Time `json:"next,omitzero"` // when the next rotation begins; for Waiting, at the latest
+	Next    dsv.Time `json:"next,omitzero"` // when the next rotation begins; for Waiting, when it is overdue
 	// Readers are the callers and replicas whose last read has the password that the rotation revokes.
 	Readers    []dsv.AuditUse `json:"readers,omitempty"`
 	Statements string         `json:"statements,omitempty"` // that an administrator must run, for NeedsSetup

@@ -33,13 +33,32 @@ func (j *job) mayBegin(ctx context.Context, secret currentVersion, published tim
 	case j.Check:
 		j.result.State = Due
 		return false, nil
-	case j.mayBreakReaders(ctx, toRevoke, auditTimeout) && now.Before(next.Add(j.Wait)):
-		j.result.State = Waiting
-		j.result.Next = dsv.Time{Time: next.Add(j.Wait)}
-		j.updateDueDate(ctx, secret, published)
-		return false, nil
+	default:
+		unknown := j.checkReaders(ctx, toRevoke, auditTimeout)
+		if unknown != nil || len(j.result.Readers) > 0 {
+			j.updateDueDate(ctx, secret, published)
+			return false, j.holdBack(next.Add(j.Wait), unknown)
+		}
 	}
 	return j.mayWrite(ctx)
+}
+
+// holdBack reports a rotation that is due, but would revoke a password that is in use, or of which that is unknown.
+// It is a failure once the deadline has passed, or if waiting cannot help.
+func (j *job) holdBack(deadline time.Time, unknown error) error {
+	switch {
+	case time.Now().Before(deadline) && dsv.KindOf(unknown) != dsv.KindDenied:
+		j.result.State = Waiting
+		j.result.Next = dsv.Time{Time: deadline}
+		if unknown != nil {
+			j.warn("%v", unknown)
+		}
+		return nil
+	case unknown != nil:
+		return failAs(Overdue, "it is not rotated: %w", unknown)
+	}
+	return failAs(Overdue, "it is not rotated while the previous password may be in use. "+
+		"Restart those programs, or add the callers that no longer use it to except in the file")
 }
 
 // mayWrite is the last check before a rotation that is due.

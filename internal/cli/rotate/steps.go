@@ -57,7 +57,7 @@ func (j *job) rotate(ctx context.Context) error {
 		return j.explainChange(ctx, s)
 	})
 	if err == nil && j.Now {
-		j.mayBreakReaders(ctx, toRevoke, forcedAuditTimeout)
+		j.reportReaders(ctx, toRevoke)
 	}
 	return err
 }

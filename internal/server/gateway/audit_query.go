@@ -53,7 +53,9 @@ func (r *AuditReader) AuditEvents(
 	ctx context.Context, s *Session, f dsv.AuditFilter, after string, limit int,
 ) (dsv.AuditEvents, error) {
 	return queryAudit(ctx, r, s, "list", f, func(q *auditquery.Query) (dsv.AuditEvents, error) {
-		return q.Events(ctx, f, after, limit)
+		page, err := q.Events(ctx, f, after, limit)
+		page.IsToken = f.Caller != "" && audit.ScopeOf(s.Caller).All() && isKnownToken(r.db, f.Caller)
+		return page, err
 	})
 }
 

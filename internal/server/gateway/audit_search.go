@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -66,20 +65,10 @@ func hasSecretsBelow(partitions *replica.Partitions, tx store.Txn, ns dsv.Namesp
 	return false
 }
 
-// isKnownToken reports whether a caller is the id of a token, or the name of one that is not revoked.
-func isKnownToken(db *replica.Database, caller string) (found bool) {
-	_ = db.View(func(tx store.Txn) error {
-		if id, isID := strings.CutPrefix(caller, "token:"); isID && auth.IsID(id) {
-			token, err := control.Token(tx, id)
-			found = token.GetCreatedUs() != 0 // Any id can be revoked, and then has a tombstone without a time.
-			return err
-		}
-		return control.Tokens().Each(tx, func(token *metapb.Token) error {
-			found = found || token.GetName() == caller
-			return nil
-		})
-	})
-	return found
+// isKnownToken reports whether a caller is the id or the name of a token. What cannot be looked up counts as unknown.
+func isKnownToken(db *replica.Database, caller string) bool {
+	had, _ := replica.Read(db, func(tx store.Txn) (bool, error) { return control.HadToken(tx, caller) })
+	return had
 }
 
 // resultHasCaller reports whether the result of a query contains a caller's id or name. It is not enough that the

@@ -248,7 +248,10 @@ func TestItWaitsForWhoMayBreak(t *testing.T) {
 			w.ok(slow.Get(w.ctx, w.secret, &dsv.ReadOptions{Version: 4}))
 			w.ok(quick.Get(w.ctx, w.secret, nil))
 			w.entry.Wait = time.Nanosecond
-			wantSlow(w.pass(scheduled, rotate.Rotated, ""), 4)
+			wantSlow(w.pass(scheduled, rotate.Overdue, "may be in use"), 4)
+			w.wantVersion(5)
+			w.entry.Except = []string{"slow"}
+			w.pass(scheduled, rotate.Rotated, "")
 		})
 	}
 }
@@ -272,14 +275,20 @@ func TestItSaysWhatTheAuditLogCannotTell(t *testing.T) {
 		})
 	}
 	answerWith(http.StatusOK, `{"reads_complete": false, "gaps": [{"node": "n1", "kind": "ended"}]}`)
-	w.pass(scheduled, rotate.Rotated, "the audit log is incomplete")
+	w.pass(scheduled, rotate.Waiting, "the audit log is incomplete")
 	answerWith(http.StatusOK, `{"uncertain": [{"summed": true, "count": 9}], "reads_complete": true, "gaps": []}`)
-	w.pass(scheduled, rotate.Rotated, "the audit log is incomplete")
+	w.pass(scheduled, rotate.Waiting, "too many requests")
+	answerWith(http.StatusOK, `{"reads_complete_since": "2027-01-01T00:00:00Z", "gaps": [{"kind": "expired", "until": "2027-01-01T00:00:00Z"}]}`)
+	w.pass(scheduled, rotate.Rotated, "")
 	answerWith(http.StatusRequestEntityTooLarge, `{"code": "too_large", "detail": "too many reads"}`)
 	w.pass(scheduled, rotate.Waiting, "cannot tell who still uses")
+	w.entry.Wait = 0
+	w.pass(scheduled, rotate.Overdue, "cannot tell who still uses")
+	w.entry.Wait = time.Hour
 	w.pass(forced, rotate.Rotated, "cannot tell who still uses")
 	w.api = w.clientOf(w.issue("blind", []string{"read", "create", "update", "history"}, w.ns, "rotation/"+w.ns))
-	w.pass(scheduled, rotate.Rotated, "lacks the audit right")
+	w.pass(scheduled, rotate.Overdue, "lacks the audit right")
+	w.wantVersion(4)
 }
 
 func TestARejectedPassword(t *testing.T) {

@@ -72,8 +72,8 @@ test("a secret's page shows who is behind", async (t) => {
   await see(row(behind, "everyday"), "1");
   await inspect(page, "behind");
   await click(page, "Reveal");
-  await see(behind, "Nobody is behind.");
-  await see(behind, "Replicas cannot be told apart for everyday");
+  await see(behind, "the audit log cannot rule it out");
+  await see(behind, "cannot be told apart: everyday");
 });
 
 test("a binary file is stored whole, and survives a change of labels", async (t) => {

@@ -83,10 +83,10 @@ func callerID(ctx context.Context, c *client.Client, name string) (string, error
 		return "", err
 	}
 	if len(ids) == 0 {
-		return "", cmdutil.Usage("no token has the id or the name " + name + ": dsvctl token list shows them. Logins cannot be looked up: " +
-			"ask with --binding, or have the person who logged in run this without a flag")
+		return "", cmdutil.Usage("no token has the id or the name " + name + ": " + lookup.TokenAdvice(ctx, c, name) +
+			" Logins cannot be looked up: ask with --binding, or have the person who logged in run this without a flag")
 	}
-	return lookup.OnlyToken(name, ids)
+	return lookup.OnlyToken(ctx, c, name, ids)
 }
 
 func explanation(w io.Writer, p dsv.Path, r dsv.Rights, lacking []string) {

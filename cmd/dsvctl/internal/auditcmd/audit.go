@@ -3,6 +3,7 @@ package auditcmd
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"slices"
 	"strconv"
@@ -16,6 +17,8 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
@@ -112,6 +115,20 @@ func auditCaller(given string) (string, error) {
 	return given, nil
 }
 
+// checkCaller returns the exit code for an incomplete answer if a caller is given and not known. An empty answer would
+// clear a mistyped name. The name is not repeated, since it may be a leaked value.
+func checkCaller(ctx context.Context, a *cmdutil.App, c *client.Client, caller string) error {
+	if caller == "" {
+		return nil
+	}
+	if isKnown, err := lookup.IsCaller(ctx, c, caller); isKnown || err != nil {
+		return err
+	}
+	a.Note("dsvctl: the audit log knows no such caller, as far as it goes back and this token may see it: %s",
+		cmp.Or(lookup.Suggest(caller, lookup.CallerNames(ctx, c)), "dsvctl audit list shows the names. For a leaked value, use dsvctl scan"))
+	return exit.Error(exit.Degraded)
+}
+
 func auditList(a *cmdutil.App) *cobra.Command {
 	var flags auditFlags
 	var after string
@@ -122,7 +139,7 @@ func auditList(a *cmdutil.App) *cobra.Command {
 that the token may see. Repetitions within a minute are one event with a count.
 The token needs the audit right.
 
-` + auditExitCodes,
+` + auditExitCodes + "\nIt is also 6 if --caller is not known.",
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
   dsvctl audit list --outcome denied --since 24h
   dsvctl audit list -n team-a --caller ci -o json`,
@@ -134,6 +151,9 @@ The token needs the audit right.
 		}
 		if limit < 1 {
 			return cmdutil.Usage("--limit must be a whole number of 1 or more")
+		}
+		if err := checkCaller(cmd.Context(), a, c, f.Caller); err != nil {
+			return err
 		}
 		all := dsv.AuditEvents{Events: []dsv.AuditEvent{}, Next: after}
 		for first := true; first || all.Next != "" && len(all.Events) < limit; first = false {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/audit/readers"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/cli/lastread"
@@ -73,9 +73,9 @@ func (o *behindOptions) check(cmd *cobra.Command) (err error) {
 		if o.except[i], err = auditCaller(pattern); err != nil {
 			return err
 		}
-		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return cmdutil.Usage("--except has an empty or malformed pattern")
-		}
+	}
+	if !lastread.Except(o.except).IsValid() {
+		return cmdutil.Usage("--except has an empty or malformed pattern")
 	}
 	return cmdutil.RefuseFlags(cmd, "would hide the last reads, so it cannot be combined with --behind", "until")
 }
@@ -165,8 +165,9 @@ func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Clien
 	case err != nil:
 		return answer, err
 	case answer.NoSecret && len(answer.Behind) == 0:
-		return answer, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there has never been a secret "+subjectOf(f)+": check the name")
+		return answer, noSecretError(f)
 	}
+	addDoubts(&answer)
 	o.leaveOut(&answer, f.Since)
 	layers := layerSearch{a, c, f, &answer}
 	switch {
@@ -189,37 +190,32 @@ func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Clien
 	return readers.Judge(answer), nil
 }
 
+// addDoubts makes those readers uncertain whom a node of release 0.6 lets pass. Later nodes have done that already.
+func addDoubts(answer *dsv.AuditReaders) {
+	if !slices.ContainsFunc(answer.Uncertain, func(r dsv.AuditReader) bool { return r.Shared }) {
+		shared := lists.FilterMap(answer.Current, func(r dsv.AuditReader) (dsv.AuditReader, bool) { return r, r.Shared })
+		answer.Uncertain = append(answer.Uncertain, shared...)
+	}
+	isReplaced := readers.Replaced(answer.Current)
+	answer.Uncertain = append(answer.Uncertain, slices.DeleteFunc(slices.Clone(answer.Ended), isReplaced)...)
+	answer.Ended = slices.DeleteFunc(answer.Ended, func(r dsv.AuditReader) bool { return !isReplaced(r) })
+}
+
 // leaveOut removes the readers of --except, and those who have not read since a time.
 func (o *behindOptions) leaveOut(answer *dsv.AuditReaders, since time.Time) {
 	for _, list := range readers.Lists(answer) {
 		*list = slices.DeleteFunc(*list, func(r dsv.AuditReader) bool {
-			return r.Last.Before(since) || o.isExcepted(r) // Nodes round the time down to its minute.
+			return r.Last.Before(since) || lastread.Except(o.except).Matches(r) // Nodes round the time down to its minute.
 		})
 	}
 }
 
-func (o *behindOptions) isExcepted(r dsv.AuditReader) bool {
-	return slices.ContainsFunc(o.except, func(pattern string) bool {
-		names := []string{r.Caller, r.CallerName, r.Replica}
-		if strings.Contains(pattern, ":") && r.Key != "" { // A pattern for callers must not hide a secret by chance.
-			names = append(names, r.Namespace+":"+r.Key)
-		}
-		return slices.ContainsFunc(names, func(name string) bool { return matchesName(pattern, name) })
-	})
-}
-
-// matchesName is [path.Match] with a * that also matches the slashes in a name.
-func matchesName(pattern, name string) bool {
-	withoutSlashes := strings.NewReplacer("/", "\x00")
-	matches, _ := path.Match(withoutSlashes.Replace(pattern), withoutSlashes.Replace(name))
-	return name == pattern || name != "" && matches
-}
-
-func subjectOf(f dsv.AuditFilter) string {
+func noSecretError(f dsv.AuditFilter) error {
+	subject := f.Namespace + ":" + f.Key
 	if f.Key == "" {
-		return "in or below " + cmp.Or(f.Namespace, "/")
+		subject = "in or below " + cmp.Or(f.Namespace, "/")
 	}
-	return f.Namespace + ":" + f.Key
+	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there has never been a secret "+subject+": check the name")
 }
 
 func lastReadsTable(w io.Writer, list []dsv.AuditReader) {
@@ -253,10 +249,8 @@ func lastReadNote(r dsv.AuditReader) string {
 // reportVerdict says the verdict with what it cannot know, and returns its exit code.
 func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) error {
 	o.warnOfMissingReads(a, answer, f)
-	for _, warning := range []string{lastread.EndedWarning(answer.Ended), lastread.SharedWarning(answer.Current)} {
-		if warning != "" {
-			a.Note("note: %s", warning)
-		}
+	if len(answer.Ended) > 0 {
+		a.Note("note: replicas whose logins have expired are not counted, since others have taken their place: %s", lastread.Names(answer.Ended))
 	}
 	if below := a.Settings.LayersBelow(f.Namespace); f.Key == "" && len(below) > 0 {
 		a.Note("note: secrets that come from a lower layer are left out: ask about %s: too", below[len(below)-1])
@@ -270,16 +264,15 @@ func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f
 		return exit.Error(exit.Conflict)
 	case dsv.AuditUndecided:
 		a.Note("nobody is known to be behind, but the audit log cannot rule it out")
-		if !answer.Partial && len(answer.Silent) == 0 {
+		switch {
+		case len(answer.Uncertain) > 0:
+			a.Note("to get a verdict, restart all programs of those callers. Then leave them out with --except, or give --since the time at which you began")
+		case !answer.Partial && len(answer.Silent) == 0:
 			a.Note("to get a verdict, restart the programs that are older than the times above, and give --since a time after those")
 		}
 		return exit.Error(exit.Degraded)
 	}
-	if len(answer.Ended) > 0 {
-		a.Note("nobody is behind, unless one of those replicas still runs: check that they are gone, since a program may log in only at its start")
-	} else {
-		a.Note("nobody is behind")
-	}
+	a.Note("nobody is behind")
 	if len(answer.Current) == 0 {
 		a.Note("note: no read of the current value counts either, so programs may take theirs from another name or layer")
 	}
@@ -289,17 +282,8 @@ func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f
 }
 
 func (o *behindOptions) warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) {
-	var replicas []dsv.AuditReader
-	for _, r := range answer.Uncertain {
-		if !r.Summed {
-			replicas = append(replicas, r)
-			continue
-		}
-		a.Note("WARNING: %s made too many requests to be logged in full until %s, so it may have read any version in %s",
-			cmp.Or(r.CallerName, r.Caller, "a caller"), output.FormatTime(r.Last), secretText(r.Namespace, "", true))
-	}
-	if len(replicas) > 0 {
-		a.Note("WARNING: recent logins may be missing, so these may still run with an old value: %s", lastread.Names(replicas))
+	for _, doubt := range lastread.Doubts(answer.Uncertain) {
+		a.Note("WARNING: %s", doubt)
 	}
 	if o.hasPartialRights {
 		warnOfPartialAnswer(a, f)

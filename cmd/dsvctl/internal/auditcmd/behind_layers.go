@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/cli/migrate"
 )
@@ -53,9 +54,7 @@ func (s layerSearch) addKnown(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			for _, r := range hit {
-				s.add(r)
-			}
+			s.add(upper, hit)
 			if !below.NoSecret {
 				s.answer.Partial = s.answer.Partial || below.Partial
 				s.answer.AuditCoverage = joinCoverage(s.answer.AuditCoverage, below.AuditCoverage)
@@ -87,6 +86,7 @@ func (s layerSearch) addInferred(ctx context.Context) error {
 		} else if denied != nil {
 			return denied
 		}
+		var layered []dsv.AuditReader
 		for _, r := range hit {
 			switch looked, err := s.hadLookedInto(ctx, upper, r); {
 			case err != nil:
@@ -94,9 +94,10 @@ func (s layerSearch) addInferred(ctx context.Context) error {
 			case looked && denied != nil:
 				return denied
 			case looked:
-				s.add(r)
+				layered = append(layered, r)
 			}
 		}
+		s.add(upper, layered)
 	}
 	return nil
 }
@@ -124,38 +125,44 @@ func (s layerSearch) hadLookedInto(ctx context.Context, namespace string, r dsv.
 	isLook := func(e dsv.AuditEvent) bool {
 		return e.Namespace == namespace && slices.Contains([]dsv.AuditOp{dsv.AuditList, dsv.AuditMetadata, dsv.AuditRead}, e.Operation)
 	}
-	for after := ""; ; {
-		page, err := s.client.AuditEvents(ctx, f, after, 0)
-		if found := slices.ContainsFunc(page.Events, isLook); found || err != nil || page.Next == "" {
-			return found, err
-		}
-		after = page.Next
-	}
+	return lookup.HasEvent(ctx, s.client, f, isLook)
 }
 
-// candidates returns the readers of other namespaces than upper who have not read the same key in upper since. It leaves
-// out those that the answer counts already.
+// candidates returns the readers of other namespaces than upper who may not have read the same key in upper since. It
+// leaves out those that the answer counts already.
 func (s layerSearch) candidates(below dsv.AuditReaders, upper string) []dsv.AuditReader {
-	type reader struct{ caller, replica, key string }
-	lastInUpper := map[reader]time.Time{}
-	for _, list := range readers.Lists(s.answer) {
-		for _, r := range *list {
-			if r.Namespace == upper {
-				lastInUpper[reader{r.Caller, r.Replica, r.Key}] = r.Last.Time
-			}
-		}
-	}
-	ended := slices.Clone(below.Ended)
+	lastInUpper := s.lastReadsIn(upper)
+	silent := slices.DeleteFunc(slices.Clone(below.Uncertain), func(r dsv.AuditReader) bool { return r.Shared })
+	ended := slices.Concat(below.Ended, silent)
 	for i := range ended {
 		ended[i].TokenEnded = true
 	}
-	old := slices.DeleteFunc(slices.Concat(below.Behind, below.Uncertain, ended), func(r dsv.AuditReader) bool {
+	old := slices.DeleteFunc(slices.Concat(below.Behind, ended), func(r dsv.AuditReader) bool {
 		return s.filter.Key == "" && dsv.LiesUnder(r.Namespace, s.filter.Namespace)
 	})
 	return slices.DeleteFunc(slices.Concat(below.Current, old), func(r dsv.AuditReader) bool {
 		isSelected := r.Key != "" && (s.filter.Key == "" || r.Key == s.filter.Key)
-		return !isSelected || r.Namespace == upper || lastInUpper[reader{r.Caller, r.Replica, r.Key}].After(r.Last.Time)
+		hasSwitched := r.Replica != "" && lastInUpper[readerOf(r)].After(r.Last.Time)
+		return !isSelected || r.Namespace == upper || hasSwitched
 	})
+}
+
+// keyReader is a caller or replica as the reader of a key, in whichever layer.
+type keyReader struct{ caller, replica, key string }
+
+func readerOf(r dsv.AuditReader) keyReader { return keyReader{r.Caller, r.Replica, r.Key} }
+
+// lastReadsIn returns when the readers of the answer have last read the secrets of a namespace.
+func (s layerSearch) lastReadsIn(namespace string) map[keyReader]time.Time {
+	last := map[keyReader]time.Time{}
+	for _, list := range readers.Lists(s.answer) {
+		for _, r := range *list {
+			if r.Namespace == namespace && r.Last.After(last[readerOf(r)]) {
+				last[readerOf(r)] = r.Last.Time
+			}
+		}
+	}
+	return last
 }
 
 // overriddenAmong returns the readers whose keys are live in upper now, and were not when they read. Whoever has read the
@@ -189,12 +196,26 @@ func (s layerSearch) overriddenAmong(ctx context.Context, upper string, candidat
 	return hit, nil
 }
 
-func (s layerSearch) add(r dsv.AuditReader) {
-	r.State = overridden
-	if r.Replica != "" && r.TokenEnded {
-		s.answer.Ended = append(s.answer.Ended, r)
-	} else {
-		s.answer.Behind = append(s.answer.Behind, r)
+// add puts readers whose values upper overrides into the lists of the answer.
+func (s layerSearch) add(upper string, hit []dsv.AuditReader) {
+	lastInUpper := s.lastReadsIn(upper)
+	isReplaced := readers.Replaced(s.answer.Current)
+	for _, r := range hit {
+		r.State = overridden
+		inUpper := r
+		inUpper.Namespace = upper
+		hasLapsed := r.Replica != "" && r.TokenEnded
+		switch {
+		case lastInUpper[readerOf(r)].After(r.Last.Time): // That read may have come from another program with its token.
+			r.Shared = true
+			s.answer.Uncertain = append(s.answer.Uncertain, r)
+		case hasLapsed && isReplaced(inUpper):
+			s.answer.Ended = append(s.answer.Ended, r)
+		case hasLapsed:
+			s.answer.Uncertain = append(s.answer.Uncertain, r)
+		default:
+			s.answer.Behind = append(s.answer.Behind, r)
+		}
 	}
 }
 

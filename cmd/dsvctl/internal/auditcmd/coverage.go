@@ -2,14 +2,18 @@ package auditcmd
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/audit/readers"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/lastread"
 	"github.com/dsvault/dsv/internal/cli/output"
 )
 
@@ -86,6 +90,27 @@ func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error 
 		a.Note("nothing is missing with --since %s", c.CompleteSince.Add(time.Second).UTC().Format(time.RFC3339))
 	}
 	return exit.Error(exit.Degraded)
+}
+
+// reportPartialRights warns if a caller's rights cover only a part of what a filter selects, and then returns the exit code.
+func reportPartialRights(a *cmdutil.App, me *auth.Caller, f dsv.AuditFilter) error {
+	if !hasPartialRights(me, f) {
+		return nil
+	}
+	warnOfPartialAnswer(a, f)
+	return exit.Error(exit.Degraded)
+}
+
+// checkHasSecrets fails if a filter names a secret or a namespace that has never existed, and so explains an empty answer.
+func checkHasSecrets(ctx context.Context, c *client.Client, f dsv.AuditFilter) error {
+	if f.Namespace == "" {
+		return nil
+	}
+	answer, err := lastread.Ask(ctx, c, dsv.AuditFilter{Namespace: f.Namespace, Key: f.Key, Since: time.Now()})
+	if answer.NoSecret {
+		return noSecretError(f)
+	}
+	return err
 }
 
 // warnOfGaps prints a warning for each gap. The expired audit records of all nodes share one line.

@@ -59,6 +59,8 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		defer sink.Close()
 		if sink.NextCursor() != "" { // A time like 7d moves on, and would leave a gap after a long pause.
 			f.Since = time.Time{}
+		} else if err := checkCaller(cmd.Context(), a, c, f.Caller); err != nil {
+			return err
 		}
 		e := &exporter{app: a, client: c, filter: f, sink: sink}
 		if follow {

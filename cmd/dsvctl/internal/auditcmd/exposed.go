@@ -14,6 +14,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -23,8 +25,8 @@ import (
 
 type exposedOptions struct {
 	auditFlags
-	current, compare bool
-	except           []string
+	current, compare, yes bool
+	except                []string
 }
 
 func auditExposed(a *cmdutil.App) *cobra.Command {
@@ -39,7 +41,9 @@ To look for a leaked value, use dsvctl scan.
 A newer version or another secret may have the same value. --compare lists every
 secret and field that still has one, in any namespace. It reads the exposed
 values and all current ones, which needs the list, read and history rights.
-` + display.AuditedReadsHelp + "\n\n" + auditExitCodes + "\nIt is also 6 if --compare could not read something, or knows no such caller.",
+` + display.AuditedReadsHelp + "\n\n" + auditExitCodes + `
+It is also 6 if CALLER is not known, if the token may audit only a part of what
+you ask for, or if --compare could not read something.`,
 		Example: "  dsvctl audit exposed ci --compare\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.caller = list[0]
@@ -50,19 +54,25 @@ values and all current ones, which needs the list, read and history rights.
 		if err != nil {
 			return err
 		}
+		if err := o.checkCaller(cmd.Context(), a, c, f.Caller); err != nil {
+			return err
+		}
 		found, err := findExposed(cmd.Context(), a, c, f)
+		if err == nil && len(found.Reads) == 0 {
+			err = checkHasSecrets(cmd.Context(), c, f)
+		}
 		if err != nil {
 			return err
 		}
-		me, err := warnOfPartialRights(cmd.Context(), a, c, f)
+		me, err := lookup.Rights(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
 		if len(found.Reads) == 0 && readers.AreComplete(found.AuditCoverage) {
-			a.Note("no read or write by this caller is recorded. If you expected some, look for its name in dsvctl audit list. For a leaked value, use dsvctl scan")
+			a.Note("no read or write by this caller is recorded")
 		}
 		if o.compare {
-			err = o.printRemaining(cmd.Context(), a, found, comparisonGaps(cmd.Context(), c, me, f, found))
+			err = o.printRemaining(cmd.Context(), a, found, comparisonGaps(me, f))
 		} else {
 			err = o.printReads(a, found)
 		}
@@ -70,13 +80,27 @@ values and all current ones, which needs the list, read and history rights.
 		if incomplete != nil {
 			a.Note("only the node that served a write records it, so values that the caller wrote may be missing")
 		}
-		return cmp.Or(err, incomplete)
+		partial := reportPartialRights(a, me, f)
+		return cmp.Or(err, incomplete, partial)
 	})
 	o.registerTimes(cmd)
 	cmd.Flags().BoolVar(&o.current, "current", false, "only versions that are still current, or may be")
 	cmd.Flags().BoolVar(&o.compare, "compare", false, "list the secrets and fields that still have an exposed value")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, display.ExceptValuesUsage)
+	cmd.Flags().BoolVar(&o.yes, "yes", false, "accept a caller that is not known, such as a person who has never logged in")
 	return cmd
+}
+
+// checkCaller lets --yes stand for a caller who has done nothing, unless the name is known in other capitals.
+func (o exposedOptions) checkCaller(ctx context.Context, a *cmdutil.App, c *client.Client, caller string) error {
+	if o.yes && len(lookup.OtherCapitals(caller, lookup.CallerNames(ctx, c))) == 0 {
+		return nil
+	}
+	err := checkCaller(ctx, a, c, caller)
+	if err == exit.Error(exit.Degraded) && !o.yes {
+		a.Note("if the name is right and that caller has never been here, give --yes")
+	}
+	return err
 }
 
 func (o exposedOptions) check() error {
@@ -135,29 +159,11 @@ func exposureNote(r dsv.AuditUse) string {
 }
 
 // comparisonGaps returns why the versions that were found may not be all that the leaked caller knows.
-func comparisonGaps(ctx context.Context, c *client.Client, me *auth.Caller, f dsv.AuditFilter, found dsv.AuditReads) []leaks.Unread {
-	gaps := []leaks.Unread{}
+func comparisonGaps(me *auth.Caller, f dsv.AuditFilter) []leaks.Unread {
 	if hasPartialRights(me, f) {
-		gaps = append(gaps, leaks.Unread{Name: "all of the audit log", Reason: "this token may audit only a part"})
+		return []leaks.Unread{{Name: "all of the audit log", Reason: "this token may audit only a part"}}
 	}
-	if len(found.Reads) == 0 && !isKnownCaller(ctx, c, f) {
-		reason := "the audit log knows no such caller, so nothing was compared. Check CALLER and -n with dsvctl audit list"
-		gaps = append(gaps, leaks.Unread{Name: "the caller's records", Reason: reason})
-	}
-	return gaps
-}
-
-// isKnownCaller reports whether the caller of a filter has an event of any time in its namespace. Without a namespace,
-// a token that was never used counts too. What cannot be looked up counts as unknown.
-func isKnownCaller(ctx context.Context, c *client.Client, f dsv.AuditFilter) bool {
-	is := func(id, name string) bool { return id == f.Caller || name == f.Caller }
-	page, _ := c.AuditEvents(ctx, dsv.AuditFilter{Namespace: f.Namespace, Caller: f.Caller}, "", dsv.DefaultList)
-	hasEvent := slices.ContainsFunc(page.Events, func(e dsv.AuditEvent) bool { return is(e.Caller, e.CallerName) })
-	if hasEvent || f.Namespace != "" {
-		return hasEvent
-	}
-	tokens, _ := c.FindTokens(ctx)
-	return slices.ContainsFunc(tokens, func(t dsv.Token) bool { return is("token:"+t.ID, t.Name) })
+	return []leaks.Unread{}
 }
 
 func (o exposedOptions) printRemaining(ctx context.Context, a *cmdutil.App, found dsv.AuditReads, gaps []leaks.Unread) error {

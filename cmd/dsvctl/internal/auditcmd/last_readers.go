@@ -31,9 +31,9 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 		return
 	}
 	isSpared := func(r dsv.AuditReader) bool {
-		return r.Version == 0 || len(versions) > 0 && !slices.Contains(versions, r.Version)
+		return !r.Summed && (r.Version == 0 || len(versions) > 0 && !slices.Contains(versions, r.Version))
 	}
-	if hit := slices.DeleteFunc(slices.Concat(answer.Behind, answer.Current, answer.Uncertain), isSpared); len(hit) > 0 {
+	if hit := slices.DeleteFunc(slices.Concat(answer.Behind, answer.Current), isSpared); len(hit) > 0 {
 		a.Note("WARNING: these callers may still use what you are about to destroy, because it is the last version that they read:")
 		for _, r := range hit[:min(len(hit), mostNamed)] {
 			a.Note("  %s: version %d, at %s", display.Reader(r.AuditUse), r.Version, output.FormatTime(r.Last))
@@ -42,10 +42,10 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 			a.Note("  and %d more", len(hit)-mostNamed)
 		}
 	}
-	if warning := lastread.EndedWarning(slices.DeleteFunc(answer.Ended, isSpared)); warning != "" {
-		a.Note("note: %s", warning)
+	for _, doubt := range lastread.Doubts(slices.DeleteFunc(answer.Uncertain, isSpared)) {
+		a.Note("WARNING: %s", doubt)
 	}
-	if readers.MayLackReads(answer) && !answer.NoSecret {
+	if !readers.AreComplete(answer.AuditCoverage) {
 		a.Note("WARNING: readers may be missing: dsvctl audit readers %s --behind says why", p)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/display"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -32,10 +33,11 @@ func auditUnused(a *cmdutil.App) *cobra.Command {
 	cmd := a.Remote(&cobra.Command{
 		Use: "unused", Short: "List the secrets or tokens that nobody has used for 90 days", Args: cmdutil.Args(0, 0),
 		Long: `List the existing secrets that nobody has read in any version, in the namespace
--n and below it, or everywhere. The token needs the audit and list rights.
+-n and below it, or everywhere. The token needs the audit, list and history
+rights. What was created or imported within that time is left out.
 
 A program that has run for longer may still use a value that it read at its
-start, and a new secret is listed until its first read.
+start.
 
 --tokens lists the tokens that have made no request, not even a refused one or
 through a child token. It needs the observe right, and audit on all namespaces.
@@ -52,38 +54,22 @@ so tokens with the observe right are listed separately, and never as unused.
 		if tokens {
 			return showUnusedTokens(cmd.Context(), a, c, since)
 		}
-		unused, coverage, err := findUnused(cmd.Context(), a, c, since)
-		if err != nil {
-			return err
-		}
-		answer := struct {
-			Secrets []unusedSecret `json:"secrets"`
-			dsv.AuditCoverage
-		}{unused, coverage}
-		err = a.Print(answer, func(w io.Writer) {
-			output.Row(w, "SECRET", "VERSION", "LAST READ")
-			for _, s := range unused {
-				output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.FormatTime(s.LastRead))
-			}
-		})
-		if len(unused) > 0 {
-			a.Note("before you delete one: it may be new or just imported, or a program may have read it once and still run")
-		}
-		incomplete := reportUnusedCoverage(a, coverage, since)
-		return cmp.Or(err, incomplete)
+		return showUnusedSecrets(cmd.Context(), a, c, since)
 	})
 	cmd.Flags().DurationVar(&span, "for", 90*24*time.Hour, "how long nobody has used them")
 	cmd.Flags().BoolVar(&tokens, "tokens", false, "list tokens in place of secrets")
 	return cmd
 }
 
-// reportUnusedCoverage is reportCoverage for an answer that rests on the absence of records.
-func reportUnusedCoverage(a *cmdutil.App, coverage dsv.AuditCoverage, since time.Time) error {
+// reportUnusedCoverage is reportCoverage for an answer that rests on the absence of records. A log that began after
+// since covers only an empty answer.
+func reportUnusedCoverage(a *cmdutil.App, coverage dsv.AuditCoverage, since time.Time, listed int) error {
 	if !isComplete(coverage) {
 		return reportCoverage(a, coverage, since)
 	}
-	if coverage.ReadsCompleteSince.After(since) {
-		a.Note("the records begin at %s", output.FormatTime(coverage.ReadsCompleteSince))
+	if listed > 0 && coverage.ReadsCompleteSince.After(since) {
+		a.Note("WARNING: the records begin at %s, so these may have been used before", output.FormatTime(coverage.ReadsCompleteSince))
+		return exit.Error(exit.Degraded)
 	}
 	return nil
 }
@@ -98,44 +84,98 @@ func checkKnowsReads(c dsv.AuditCoverage) error {
 		"without all records of "+missing+", nobody can tell what is unused: see dsvctl audit verify")
 }
 
-func findUnused(
-	ctx context.Context, a *cmdutil.App, c *client.Client, since time.Time,
-) (_ []unusedSecret, none dsv.AuditCoverage, _ error) {
+func showUnusedSecrets(ctx context.Context, a *cmdutil.App, c *client.Client, since time.Time) error {
 	f, err := auditFilter(a, auditFlags{}, "")
 	if err != nil {
-		return nil, none, err
+		return err
 	}
 	found, err := c.AuditReads(ctx, f, dsv.AuditBySecret)
 	if err != nil {
-		return nil, none, err
+		return err
 	}
 	if err := checkKnowsReads(found.AuditCoverage); err != nil {
-		return nil, none, err
+		return err
 	}
-	found.AuditCoverage = coverageSince(found.AuditCoverage, since)
-	me, err := warnOfPartialRights(ctx, a, c, f)
+	me, err := lookup.Rights(ctx, c)
 	if err != nil {
-		return nil, none, err
+		return err
 	}
-	if a.Settings.BeforeGateway != nil { // Only the end-to-end token lists protected secrets.
-		if c, err = a.WithEndToEndToken().Client(); err != nil {
-			return nil, none, err
+	unused, err := findUnused(ctx, a, c, me, f.Namespace, found.Reads, since)
+	if err != nil {
+		return err
+	}
+	answer := struct {
+		Secrets []unusedSecret `json:"secrets"`
+		dsv.AuditCoverage
+	}{unused, coverageSince(found.AuditCoverage, since)}
+	err = a.Print(answer, func(w io.Writer) {
+		output.Row(w, "SECRET", "VERSION", "LAST READ")
+		for _, s := range unused {
+			output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.FormatTime(s.LastRead))
+		}
+	})
+	if len(unused) > 0 {
+		a.Note("before you delete one: a program may have read it once and still run")
+	}
+	incomplete := reportUnusedCoverage(a, answer.AuditCoverage, since, len(unused))
+	for _, r := range found.Reads {
+		if r.Summed && !r.Last.Before(since) {
+			a.Note("WARNING: a caller made too many requests to be logged in full, so all of %s counts as read", secretText(r.Namespace, "", true))
+			incomplete = exit.Error(exit.Degraded)
 		}
 	}
-	names, err := lookup.Names(ctx, a, c, f.Namespace, true, dsv.ListOptions{})
+	partial := reportPartialRights(a, me, f)
+	return cmp.Or(err, incomplete, partial)
+}
+
+// findUnused returns the secrets of a namespace tree that the caller may audit, that existed at since, and that nobody
+// has read since then.
+func findUnused(
+	ctx context.Context, a *cmdutil.App, c *client.Client, me *auth.Caller, tree string, reads []dsv.AuditUse, since time.Time,
+) (_ []unusedSecret, err error) {
+	if a.Settings.BeforeGateway != nil { // Only the end-to-end token lists protected secrets.
+		if c, err = a.WithEndToEndToken().Client(); err != nil {
+			return nil, err
+		}
+	}
+	names, err := lookup.Names(ctx, a, c, tree, true, dsv.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
 	names = slices.DeleteFunc(names, func(n dsv.Name) bool {
 		path, _ := dsv.ParsePath(n.Namespace, n.Key)
 		return !me.VerbsOn(path).Has(auth.Audit)
 	})
-	if err == nil && len(names) == 0 {
-		a.Note("no live secret was found in %s", cmp.Or(f.Namespace, "/"))
+	if len(names) == 0 {
+		a.Note("no live secret was found in %s", cmp.Or(tree, "/"))
 	}
-	for _, r := range found.Reads {
-		if r.Summed && !r.Last.Before(since) {
-			a.Note("WARNING: a caller made too many requests to be logged in full, so all of %s counts as read", secretText(r.Namespace, "", true))
+	unread := unreadSince(since, names, reads)
+	count := output.NoteFunc(a.Note).Counter("checked", len(unread))
+	unused := []unusedSecret{}
+	for _, s := range unread {
+		isOld, err := existedAt(ctx, c, s, since)
+		if err != nil {
+			return nil, err
+		}
+		count(1)
+		if isOld {
+			unused = append(unused, s)
 		}
 	}
-	return unreadSince(since, names, found.Reads), found.AuditCoverage, err
+	return unused, nil
+}
+
+// existedAt reports whether a secret was in this cluster at a time. An import brings the times of its source along.
+func existedAt(ctx context.Context, c *client.Client, s unusedSecret, at time.Time) (bool, error) {
+	path, _ := dsv.ParsePath(s.Namespace, s.Key) // The list has checked its names.
+	history, err := c.History(ctx, path, nil)
+	if dsv.KindOf(err) == dsv.KindNotFound { // It was purged meanwhile.
+		return false, nil
+	}
+	isOld := func(v dsv.Version) bool {
+		return len(v.Intervals) > 0 && v.Intervals[0].From.Before(at) && v.ImportedAt.Before(at)
+	}
+	return slices.ContainsFunc(history.Versions, isOld), err
 }
 
 // unreadSince returns the secrets that nobody has read since a time. A summed event for a namespace counts as a read of

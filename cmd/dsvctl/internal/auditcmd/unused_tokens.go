@@ -48,12 +48,9 @@ func showUnusedTokens(ctx context.Context, a *cmdutil.App, c *client.Client, sin
 		a.Note("cannot tell for %q (%s): it may read the status or the metrics, which is not recorded", t.Name, t.ID)
 	}
 	if len(found.Tokens) > 0 {
-		a.Note("before you revoke one: it may be new or kept for emergencies, or a program may need it at its next start")
+		a.Note("before you revoke one: it may be kept for emergencies, or a program may need it at its next start")
 	}
-	incomplete := reportUnusedCoverage(a, found.AuditCoverage, since)
-	if incomplete != nil && len(found.Tokens) > 0 {
-		a.Note("WARNING: these tokens may have been used in the time of the missing records")
-	}
+	incomplete := reportUnusedCoverage(a, found.AuditCoverage, since, len(found.Tokens))
 	return cmp.Or(err, incomplete)
 }
 
@@ -87,6 +84,7 @@ func findUnusedTokens(ctx context.Context, a *cmdutil.App, c *client.Client, sin
 		return none, err
 	}
 	found := unusedTokens{Tokens: []idleToken{}, Unknown: []idleToken{}}
+	tokens = slices.DeleteFunc(tokens, func(t dsv.Token) bool { return t.Created.After(since) })
 	slices.SortFunc(tokens, func(x, y dsv.Token) int { return cmp.Or(cmp.Compare(x.Name, y.Name), cmp.Compare(x.ID, y.ID)) })
 	count := output.NoteFunc(a.Note).Counter("checked", len(tokens))
 	for _, t := range tokens {

@@ -62,11 +62,11 @@ func TokensNamed(ctx context.Context, c *client.Client, name string) ([]string, 
 }
 
 // OnlyToken returns the single id that TokensNamed has found for a name. It refuses none, and several.
-func OnlyToken(name string, ids []string) (string, error) {
+func OnlyToken(ctx context.Context, c *client.Client, name string, ids []string) (string, error) {
 	switch len(ids) {
 	case 0: // Scripts take the exit code for "not found" to mean that the token is gone, and this may be a garbled id.
-		return "", cmdutil.Usage("no token has the id or the name " + name + ": dsvctl token list shows them. " +
-			"Logins and child tokens end with dsvctl access logout")
+		return "", cmdutil.Usage("no token has the id or the name " + name + ": " + TokenAdvice(ctx, c, name) +
+			" Logins and child tokens end with dsvctl access logout")
 	case 1:
 		return ids[0], nil
 	}

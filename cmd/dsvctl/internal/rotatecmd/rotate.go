@@ -32,11 +32,11 @@ func New(a *cmdutil.App) *cobra.Command {
 that is due. Run it from a timer, on any number of machines.
 
 The current password always works, and the previous one works until the next
-rotation. That rotation first waits for callers that have not yet read a newer
-version.
+rotation. That rotation waits for callers that have not yet read a newer version,
+and needs the audit right to find them.
 
-The exit code is 6 if a secret has failed. docs/guide/rotation.md has the steps,
-and docs/reference/rotation.md the keys of the file.`,
+The exit code is 6 if a secret has failed or is overdue. docs/guide/rotation.md
+has the steps, and docs/reference/rotation.md the keys of the file.`,
 		Example: `  dsvctl rotate rotate.yaml
   dsvctl rotate rotate.yaml shop/prod:DB --now
   dsvctl rotate rotate.yaml --check`,
@@ -178,7 +178,7 @@ func reportRotation(a *cmdutil.App, report rotate.Report) error {
 }
 
 func noteResult(a *cmdutil.App, r rotate.Result) {
-	consequence := "which stops working with the next rotation"
+	consequence := "which the next rotation ends"
 	if r.State == rotate.Rotated {
 		consequence = "which no longer works"
 	}

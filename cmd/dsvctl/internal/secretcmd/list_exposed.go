@@ -53,10 +53,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
 	if reader.NoHistory {
 		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
-		// A job that watches for compromised secrets may have only the list right, and must not fail while there is no sign of one.
-		if len(names) > 0 || !o.writtenBefore.IsZero() {
-			incomplete = exit.Error(exit.Degraded)
-		}
+		incomplete = exit.Error(exit.Degraded)
 	}
 	for _, doubt := range unverified {
 		a.Note("WARNING: cannot tell whether %s is safe: %s", doubt.Name, doubt.Reason)

@@ -54,7 +54,7 @@ func tokenID(ctx context.Context, a *cmdutil.App, name string) (string, error) {
 				return "", err
 			}
 		}
-		return lookup.OnlyToken(name, ids)
+		return lookup.OnlyToken(ctx, c, name, ids)
 	}
 	a.Note("the name could not be looked up, so nothing was revoked. The token's id needs no look-up")
 	if failed == nil {

@@ -1,5 +1,8 @@
 {{- $v := .Values }}
 {{- if and $v.rotation.secret $v.cluster }}
+{{- if and $v.rotation.fingerprint (not $v.rotation.gatewayTokenFile) }}
+  {{- fail "rotation.fingerprint needs rotation.gatewayTokenFile, because only an ordinary token with the audit right finds those who still use a password" }}
+{{- end }}
 {{- /* With the labels of a member, these pods would count in their disruption budget. */}}
 {{- $labels := dict "app.kubernetes.io/name" "dsv-rotate" "app.kubernetes.io/instance" $v.cluster.name }}
 apiVersion: batch/v1

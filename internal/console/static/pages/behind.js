@@ -14,12 +14,13 @@ export async function readersBehind({ namespace, key }, signal) {
     if (!hasStatus(error, 404)) throw error;
   });
   if (!answer) return muted("This node is too old to show this. Upgrade it.");
-  const { verdict, behind, current, ended, uncertain } = answer;
-  const shared = current.filter((reader) => reader.shared);
+  const { verdict, behind, ended, uncertain } = answer;
+  /** @param {string} reason @param {(reader: AuditReader) => boolean | undefined} applies */
+  const doubt = (reason, applies) =>
+    uncertain.some(applies) && notice("warn", `${reason}: ${names(uncertain.filter(applies))}.`);
   const name = (namespace.startsWith("-") ? "-- " : "") + shellWord(`${namespace}:${key}`);
   return [
-    verdict === "nobody_behind" &&
-      notice("good", ended.length > 0 ? "No active caller is using an old version." : "Nobody is behind."),
+    verdict === "nobody_behind" && notice("good", "Nobody is behind."),
     verdict === "undecided" &&
       notice("warn", "No caller is known to use an old version, but the audit log cannot rule it out."),
     behind.length > 0 && [
@@ -27,16 +28,10 @@ export async function readersBehind({ namespace, key }, signal) {
       table(["Caller", "Replica", "Version", "Last read"], behind, cells, 10),
     ],
     !answer.reads_complete && coverageNotice(answer),
-    uncertain.length > 0 && notice("warn", `Some reads or logins are not on record for ${names(uncertain)}.`),
-    ended.length > 0 &&
-      muted(
-        `Replicas whose logins have expired are not counted, but any that is still running has the old value: ${names(ended)}.`,
-      ),
-    shared.length > 0 &&
-      muted(
-        `Replicas cannot be told apart for ${names(shared)}. `,
-        "If several programs share one identity, some may still have the old value.",
-      ),
+    doubt("Some reads are not on record", ({ summed }) => summed),
+    doubt("Programs that share a token or login cannot be told apart", ({ shared }) => shared),
+    doubt("Replicas have fallen silent, but may still run", ({ summed, shared }) => !summed && !shared),
+    ended.length > 0 && muted(`Other replicas have taken the place of ${names(ended)}.`),
     muted(
       "DSV cannot see fallback files or copies, nor whether a program has exited. To exclude callers, or wait until all have the current version, use:",
     ),
