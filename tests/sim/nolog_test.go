@@ -214,7 +214,8 @@ func (w *world) put(i int, p dsv.Path, value string) {
 	w.must(err)
 }
 
-// The log stops to take records after the holders have staged a write, and before their answers have come.
+// The log stops to take records after the holders have staged a write, and before their answers have come. Reads of its
+// secret need the log from then on, so the write counts as in flight.
 func TestTheLogEndsUnderAWrite(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		c, s, _ := w.session(0)
@@ -225,7 +226,7 @@ func TestTheLogEndsUnderAWrite(t *testing.T) {
 		}
 		time.AfterFunc(600*time.Millisecond, func() { w.closeOnly(0) })
 		_, err := c.Secrets.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, gateway.Meta{})
-		if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+		if dsv.CodeOf(err) != dsv.CodeOutcomeUnknown {
 			w.t.Errorf("%s: %v", dsv.CodeOf(err), err)
 		}
 	})

@@ -1,7 +1,6 @@
 package gateway_test
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -9,9 +8,8 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// A write that the log's failure refuses either leaves its secret readable, or says that it does not.
-func TestARefusedWriteSaysWhetherItBlocksReads(t *testing.T) {
-	for sinceFailure, blocks := range map[time.Duration]bool{0: true, 600 * time.Millisecond: false, 2 * time.Second: false} {
+func TestARefusedWriteBlocksNoRead(t *testing.T) {
+	for _, sinceFailure := range []time.Duration{0, 600 * time.Millisecond, 2 * time.Second} {
 		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 			put(t, c.Nodes[0], "K", "v")
 			c.WaitSettled(time.Minute)
@@ -20,13 +18,11 @@ func TestARefusedWriteSaysWhetherItBlocksReads(t *testing.T) {
 				c.CutLog(i)
 			}
 			time.Sleep(sinceFailure)
-			_, refusal := c.Nodes[0].Put(path("K"), "w")
-			if dsv.CodeOf(refusal) != dsv.CodeLogUnavailable {
-				t.Fatalf("%v after the failure: %v", sinceFailure, refusal)
+			if _, err := c.Nodes[0].Put(path("K"), "w"); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+				t.Fatalf("%v after the failure: %v", sinceFailure, err)
 			}
-			_, err := get(c.Nodes[1], dsv.ReadOptions{})
-			if warns := strings.Contains(refusal.Error(), "reads of the affected secrets wait"); warns != blocks || (err != nil) != blocks {
-				t.Errorf("%v after the failure, the write gets %q, and a read %v", sinceFailure, refusal, err)
+			if _, err := get(c.Nodes[1], dsv.ReadOptions{}); err != nil {
+				t.Errorf("a read after a write that began %v after the failure: %v", sinceFailure, err)
 			}
 		})
 	}

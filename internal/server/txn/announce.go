@@ -14,7 +14,7 @@ import (
 // If the request needs the log whatever the read finds, the log is probed during the read.
 func (r *Runner) Announce(req *Request) {
 	if req.NeedsLog() {
-		r.prober.probeEarly(r.partitions.PartitionOf(req.NS))
+		r.prober.startEarly(r.partitions.PartitionOf(req.NS))
 	}
 	if q := r.queueOf(req); q != nil && q.announce() {
 		req.withdraw = sync.OnceFunc(q.withdraw)

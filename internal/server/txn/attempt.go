@@ -37,7 +37,6 @@ type attempt struct {
 	phases      phases
 
 	replies       chan prepareReply // has room for every holder, since a holder may reply after the attempt has ended
-	probeResult   chan error        // receives the result of the probe of the log; see probeLog
 	verifiedAcks  []*metapb.Ack     // acknowledgements with a valid signature, by rank
 	countedAcks   []*metapb.Ack     // the verified acknowledgements that come from active stores
 	refusedRanks  []int             // of the holders that refused the PREPARE or failed
@@ -50,9 +49,7 @@ type attempt struct {
 	released chan struct{} // is closed when the group releases the attempt
 	wake     chan struct{} // wakes the attempt's group; nil if it never had one
 
-	step     step
-	probe    probeState
-	probeErr error // why the log did not accept the BARRIER, if probe is probeFailed
+	step step
 }
 
 // step is how far an attempt has come.
@@ -67,16 +64,6 @@ const (
 
 // commitSent reports whether a COMMIT was sent to the log. From then on the transaction can take effect.
 func (a *attempt) commitSent() bool { return a.step >= stepCommitting }
-
-// probeState is the state of the BARRIER with which an attempt checks that the log responds.
-type probeState uint8
-
-const (
-	probeNone probeState = iota
-	probeSent
-	probeAnswered
-	probeFailed
-)
 
 // run sends the PREPAREs, alone or in a group, and then waits for the outcome. It subscribes first, so that it misses
 // no event: this node's applier sends one for each COMMIT of the transaction, from replica's applier.publish.
@@ -104,11 +91,11 @@ func (a *attempt) run(ctx context.Context, conf *meta.Config) (Result, error) {
 	}
 	if a.step == stepNew {
 		a.req.Withdraw()
-		a.step = stepPreparing
 		a.phases.enter(phasePrepare)
-		if err := a.probeLog(); err != nil {
+		if err := a.r.prober.await(ctx, a.txid.Partition); err != nil {
 			return Result{}, err
 		}
+		a.step = stepPreparing
 		a.prepareAll()
 	}
 	return a.awaitOutcome(ctx, events)
@@ -135,8 +122,6 @@ func (a *attempt) awaitOutcome(ctx context.Context, events <-chan replica.Event)
 				continue
 			}
 			a.onReply(m)
-		case err := <-a.probeResult:
-			a.onProbe(err)
 		case <-a.r.lifecycle.Stopped():
 			return a.fail(errStopped)
 		case e := <-events:
@@ -162,28 +147,6 @@ func (a *attempt) awaitOutcome(ctx context.Context, events <-chan replica.Event)
 			}
 			return a.onContextDone(events)
 		}
-	}
-}
-
-// probeLog appends a BARRIER unless the log is known to be healthy. The COMMIT then waits for the log's response,
-// because once a COMMIT is sent, the caller can no longer be told that nothing took effect.
-func (a *attempt) probeLog() error {
-	if a.probe != probeNone || a.r.log.Healthy() {
-		return nil
-	}
-	a.probe = probeSent
-	result := a.probeResult // The prober may keep the callback through a long outage, so it must not capture a, which has the caller's key.
-	if err := a.r.prober.probe(a.txid.Partition, func(err error) { result <- err }); err != nil {
-		return replica.LogError(err)
-	}
-	return nil
-}
-
-func (a *attempt) onProbe(err error) {
-	a.probe = probeAnswered
-	if err != nil {
-		a.probe = probeFailed
-		a.probeErr = err
 	}
 }
 
@@ -253,9 +216,6 @@ func (a *attempt) commitIfReady() error {
 	if a.step == stepCommitting {
 		return nil
 	}
-	if a.probe == probeFailed && !a.commitSent() {
-		return replica.LogError(a.probeErr)
-	}
 	a.countAcks()
 	if !a.commitSent() && len(a.holders)-len(a.refusedRanks) < a.writeQuorum {
 		if dsv.CodeOf(a.holderErr) == replica.ErrEpoch.Code {
@@ -274,9 +234,6 @@ func (a *attempt) commitIfReady() error {
 	}
 	if hook.FailPoint(hook.AfterAcks) {
 		return a.noQuorumError(true)
-	}
-	if a.probe != probeAnswered && !a.r.log.Healthy() {
-		return a.probeLog()
 	}
 	if hook.FailPoint(hook.BeforeCommit) {
 		a.step = stepCommitting // The COMMIT is lost on its way.

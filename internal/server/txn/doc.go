@@ -10,8 +10,9 @@
 // decision, and the gateway learns the outcome by applying the record like any other node.
 //
 // So an error before the COMMIT is sent means that nothing took effect, and the gateway asks the holders to abort.
-// After that, the outcome is either what the log says or unknown for now (outcome.go). To keep unknown outcomes rare,
-// the gateway first probes the log with a BARRIER, unless the log is known to be healthy (prober.go).
+// After that, the outcome is either what the log says or unknown for now (outcome.go). A staged write blocks reads of its
+// secrets while the log is down. So unless the log is known to be healthy, the gateway probes it with a BARRIER before
+// the first phase (prober.go).
 //
 // A COMMIT can also be "void": every node ignores it, for example because it came too late, and it decides nothing.
 //

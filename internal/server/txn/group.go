@@ -89,11 +89,14 @@ func (g *group) start() []*attempt {
 }
 
 func (g *group) run() {
+	logErr := g.awaitLog()
 	ctx, cancel := context.WithTimeout(g.r.tasks.Ctx, groupTimeout)
 	defer cancel()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.probeLog()
+	if logErr != nil { // Alone, a member of another partition may succeed.
+		g.release(everyMember)
+	}
 	g.prepareAll()
 	for len(g.members) > 0 && ctx.Err() == nil {
 		g.mu.Unlock()
@@ -124,33 +127,14 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// probeLog is attempt.probeLog with one BARRIER for each partition.
-func (g *group) probeLog() {
-	if !g.r.log.Healthy() {
-		g.sendProbes()
-	}
-}
-
-func (g *group) sendProbes() {
-	for _, members := range byPartition(g.members) {
-		if members[0].probe != probeNone {
-			continue
-		}
-		results := lists.Map(members, func(a *attempt) chan error { return a.probeResult })
-		done := func(err error) {
-			g.deliverReplies(func() {
-				for _, result := range results {
-					result <- err
-				}
-			})
-		}
-		for _, a := range members {
-			a.probe = probeSent
-		}
-		if err := g.r.prober.probe(members[0].txid.Partition, done); err != nil {
-			done(err)
-		}
-	}
+// awaitLog returns nil once the partitions of all members are known to accept records.
+func (g *group) awaitLog() error {
+	g.mu.Lock()
+	partitions := lists.Map(byPartition(g.members), func(same []*attempt) dsv.Partition { return same[0].txid.Partition })
+	g.mu.Unlock()
+	ctx, cancel := context.WithTimeout(g.r.tasks.Ctx, groupTimeout)
+	defer cancel()
+	return g.r.prober.await(ctx, partitions...)
 }
 
 // byPartition splits attempts by their partition, and keeps their order.
@@ -242,15 +226,10 @@ func shareAbandon(abandon peer.AbandonFunc, n int) peer.AbandonFunc {
 	}
 }
 
-// processReplies lets each member handle the replies and the probe result that have arrived.
+// processReplies lets each member handle the replies that have arrived.
 func (g *group) processReplies() {
 	g.deliverMu.Lock()
 	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.replies) })
-	for _, a := range g.members {
-		if len(a.probeResult) > 0 {
-			a.onProbe(<-a.probeResult)
-		}
-	}
 	g.deliverMu.Unlock()
 	for i, a := range g.members {
 		a.countAcks()
@@ -264,18 +243,8 @@ func (g *group) processReplies() {
 // commitReady sends the COMMITs of all members that are ready to the log, and releases those members. It also releases
 // the members that the replies to the group can no longer make ready.
 func (g *group) commitReady() {
-	g.release(func(a *attempt) bool { return a.probe == probeFailed || a.holdersInGroup() < a.writeQuorum })
-	logHealthy := g.r.log.Healthy()
-	var ready []*attempt
-	for _, a := range g.members {
-		switch {
-		case len(a.countedAcks) < a.writeQuorum:
-		case logHealthy || a.probe == probeAnswered:
-			ready = append(ready, a)
-		case a.probe == probeNone:
-			g.sendProbes()
-		}
-	}
+	g.release(func(a *attempt) bool { return a.holdersInGroup() < a.writeQuorum })
+	ready := lists.FilterMap(g.members, func(a *attempt) (*attempt, bool) { return a, len(a.countedAcks) >= a.writeQuorum })
 	for _, members := range byPartition(ready) {
 		g.commit(members)
 	}

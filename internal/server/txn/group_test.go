@@ -187,6 +187,11 @@ func TestGroupHandsNothingToASilentLog(t *testing.T) {
 		for _, w := range writes {
 			want(t, w.err, dsv.KindUnavailable, dsv.CodeLogUnavailable, dsv.PhaseOrdering)
 		}
+		for _, n := range c.Nodes {
+			if st := n.Rep.Inspector.Stats(); st.StagedBytes > 0 {
+				t.Errorf("%s: %d staged bytes after the answers", n.ID, st.StagedBytes)
+			}
+		}
 	})
 }
 

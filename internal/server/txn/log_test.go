@@ -41,7 +41,7 @@ func TestSilentLog(t *testing.T) {
 	})
 }
 
-// The log falls silent under a write, its COMMIT not handed over.
+// The log falls silent just before a write, which therefore stages nothing.
 func TestLogFallsSilent(t *testing.T) {
 	for name, first := range map[string]bool{"first write of the process": true, "a later one": false} {
 		t.Run(name, func(t *testing.T) {
@@ -52,25 +52,20 @@ func TestLogFallsSilent(t *testing.T) {
 				}
 				c.CutLog(0)
 				began := time.Now()
-				res, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v"))
+				_, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v"))
 				want(t, err, dsv.KindUnavailable, dsv.CodeLogUnavailable, dsv.PhaseOrdering)
 				if d := time.Since(began); d > 1300*time.Millisecond {
 					t.Errorf("it took %v", d)
 				}
 				time.Sleep(100 * time.Millisecond)
 				for _, m := range c.Nodes {
-					if st := m.Rep.Inspector.Stats(); st.StagedBytes > 300 { // that there was a transaction is remembered
+					if st := m.Rep.Inspector.Stats(); st.StagedBytes > 0 {
 						t.Errorf("%s: %d staged bytes after the answer", m.ID, st.StagedBytes)
 					}
 				}
 				time.Sleep(5 * time.Second)
 				c.HealLog(0)
 				c.WaitSettled(time.Minute)
-				if !first {
-					if s := c.StatusOf(1, res.Tx); s.State == meta.TxCommitted {
-						t.Errorf("refused and %v", s.State)
-					}
-				}
 				if _, ok := c.Newest(1, core.Path("app", "K")); ok {
 					t.Error("a refused write is there")
 				}

@@ -45,28 +45,22 @@ func (a *attempt) noQuorumError(timeout bool) error {
 }
 
 // fail ends an attempt without a decision. If a COMMIT was sent, the outcome is unknown. Otherwise the attempt is
-// aborted, has no effect, and fails with cause.
+// aborted, and fails with cause.
+//
+// An attempt that the log has failed counts as in flight too. Holders cannot trust an abort, so they go on reporting
+// the write to readers until the log is back, and the caller must not be told that it has left nothing behind.
 func (a *attempt) fail(cause error) (Result, error) {
 	if a.commitSent() {
 		return Result{Tx: a.txid}, request.UnknownOutcome(a.txid)
 	}
 	a.abort()
 	if dsv.CodeOf(cause) == dsv.CodeLogUnavailable {
-		cause = withBlockedReads(cause)
+		cause = request.UnknownOutcome(a.txid)
 	}
 	if hook.FailPoint(hook.AfterAbort) {
 		cause = hook.ErrDropped
 	}
 	return Result{Tx: a.txid}, cause
-}
-
-// withBlockedReads completes the error of a write that the log has failed after it was staged. Holders go on reporting
-// such a write to readers, because they cannot trust an abort.
-func withBlockedReads(logError error) error {
-	e := *dsv.AsError(logError)
-	e.Detail = "the log does not answer; nothing took effect, but reads of the affected secrets wait until the log is back: " +
-		"see docs/runbooks/kafka-down.md"
-	return &e
 }
 
 // onContextDone ends an attempt whose context has ended. If the decision has arrived by now, it returns that.
@@ -75,9 +69,6 @@ func (a *attempt) onContextDone(events <-chan replica.Event) (Result, error) {
 		if e := <-events; e.Decided != nil {
 			return a.onDecision(e)
 		}
-	}
-	if a.probe == probeSent || a.probe == probeFailed {
-		return a.fail(replica.ErrLogUnresponsive)
 	}
 	return a.fail(a.noQuorumError(true))
 }

@@ -74,7 +74,7 @@ func New(cfg Config) *Runner {
 
 		peers:  cfg.Peers,
 		tasks:  replica.NewTasks(),
-		prober: newProber(cfg.Log, cfg.Appender),
+		prober: newProber(cfg),
 		queues: queues{byKey: map[queueKey]*queue{}},
 	}
 }
@@ -183,15 +183,9 @@ func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err 
 	if err := r.appender.CatchUpForWrite(ctx, p); err != nil {
 		return Result{}, err
 	}
-	if r.log.InDoubt(p) { // Once a write is staged, reads of its secrets need the log, even if the write is refused.
-		if _, err := r.appender.Barrier(ctx, p); err != nil {
-			return Result{}, err
-		}
-	}
 	a := &attempt{
 		r: r, req: req, writeQuorum: r.member.Quorum.W, holders: conf.Holders[p], learners: conf.Learners(p), preimage: make([]byte, 32),
 		replies:      make(chan prepareReply, conf.Q.N),
-		probeResult:  make(chan error, 1),
 		verifiedAcks: make([]*metapb.Ack, conf.Q.N),
 	}
 	_, _ = rand.Read(a.preimage)

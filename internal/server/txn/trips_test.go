@@ -48,9 +48,9 @@ func TestRoundTripsOfALoneWrite(t *testing.T) {
 			compares       bool
 			trips, records int
 		}{
-			{"a write after a pause", pause, false, 4, 2},
+			{"a write after a pause", pause, false, 5, 2},
 			{"the next write", moment, false, 3, 1},
-			{"an update after a pause", pause, true, 4, 2},
+			{"an update after a pause", pause, true, 5, 2},
 			{"the next update", moment, true, 4, 1},
 		} {
 			time.Sleep(step.pause)
@@ -115,7 +115,7 @@ func TestNoEarlyProbe(t *testing.T) {
 	})
 }
 
-func TestAnUnansweredEarlyProbeHoldsCommitBack(t *testing.T) {
+func TestAnUnansweredEarlyProbeHoldsTheWriteBack(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		spread(t, c, 30*time.Millisecond)
 		time.Sleep(pause)
