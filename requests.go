@@ -197,6 +197,18 @@ type SettingScope struct {
 	// Practice means that the cluster was restored for practice. Sign nothing for it, since the live cluster could
 	// accept that signature.
 	Practice bool `json:"practice,omitempty"`
+
+	// OwnAudience means that the cluster's audience is the [ClusterAudience] of its id, and not [SharedAudience].
+	OwnAudience bool `json:"own_audience,omitempty"`
+}
+
+// Audience returns the cluster's audience, for a binding that is to be signed. If a node has lied about the scope, the
+// log refuses that binding. Never get a JWT for this audience, since a node could then ask for that of another cluster.
+func (s SettingScope) Audience() string {
+	if s.OwnAudience {
+		return ClusterAudience(s.Cluster)
+	}
+	return SharedAudience
 }
 
 // CommandExporter is the label of the keying material that the signature of a command takes from its TLS connection

@@ -21,8 +21,9 @@ import (
 )
 
 const (
-	// DefaultAudience is the audience that clients ask for, and that dsvctl gives a binding, unless another is named.
-	DefaultAudience = "dsv"
+	// DefaultAudience is the audience that clients ask for unless another is named. A cluster with an audience of its
+	// own refuses it, and dsvctl init prints that one.
+	DefaultAudience = dsv.SharedAudience
 	// PodTokenFile is where clients look for a projected service account token. They never send a pod's default token
 	// on their own, since it also gives access to the Kubernetes API.
 	PodTokenFile = "/var/run/secrets/dsv/token"
@@ -137,10 +138,10 @@ func JWTFromEnv(getenv func(string) string, audience string) JWTSource {
 	return jwtFromEnv(getenv, audience, podRoot+PodTokenFile)
 }
 
-// EndToEndJWTFromEnv is JWTFromEnv for a client with a fingerprint. The empty audience is [dsv.EndToEndAudience], and
-// a pod's token is in [EndToEndPodTokenFile].
+// EndToEndJWTFromEnv is JWTFromEnv for a client with a fingerprint. The audience passes through
+// [dsv.EndToEndAudienceFor], and a pod's token is in [EndToEndPodTokenFile].
 func EndToEndJWTFromEnv(getenv func(string) string, audience string) JWTSource {
-	return jwtFromEnv(getenv, cmp.Or(audience, dsv.EndToEndAudience), podRoot+EndToEndPodTokenFile)
+	return jwtFromEnv(getenv, dsv.EndToEndAudienceFor(audience), podRoot+EndToEndPodTokenFile)
 }
 
 func jwtFromEnv(getenv func(string) string, audience, podFile string) JWTSource {

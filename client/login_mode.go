@@ -18,7 +18,7 @@ import (
 // audience does not show the mode, for example because the identity provider has assigned it.
 func (c *Client) checkOrdinaryJWT(ctx context.Context, jwt dsv.Secret) error {
 	issuer, audience := issuerAndAudience(jwt.Reveal())
-	if audience == "" || audience == DefaultAudience {
+	if audience == "" || audience == DefaultAudience || dsv.IsClusterAudience(audience) {
 		return nil
 	}
 	if !dsv.IsEndToEndAudience(audience) {

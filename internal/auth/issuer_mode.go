@@ -16,11 +16,14 @@ const EndToEndLoginLevel = 7
 // ErrEndToEndLoginLevel refuses an end-to-end issuer or login below EndToEndLoginLevel.
 var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need format level 7: upgrade all nodes, then run dsvctl log upgrade")
 
+// ErrOrdinaryAudience refuses an end-to-end issuer with the audience of a cluster.
+var ErrOrdinaryAudience = dsv.Invalid("audience", "is that of ordinary logins, whose JWTs the nodes see: use another, such as "+dsv.EndToEndAudience)
+
 // checkEndToEndAudience requires an audience that clients recognize as end-to-end. Issuers of the kind jwt are exempt,
 // since their providers may assign the audience.
 func checkEndToEndAudience(kind, audience string) error {
-	if audience == "dsv" {
-		return dsv.Invalid("audience", "is that of ordinary logins, whose JWTs the nodes see: use another, such as "+dsv.EndToEndAudience)
+	if audience == dsv.SharedAudience {
+		return ErrOrdinaryAudience
 	}
 	if kind != dsv.IssuerJWT && !dsv.IsEndToEndAudience(audience) {
 		return dsv.Invalid("audience", fmt.Sprintf("must be %s or end in .%[1]s, so that clients never send its JWTs to a node", dsv.EndToEndAudience))

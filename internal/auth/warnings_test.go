@@ -11,7 +11,8 @@ func roleWith(t *testing.T, name, rules string) *Role {
 	return &Role{Item: Item{Name: name}, Rules: rights(t, strings.Split(rules, "; ")...)[0].rules}
 }
 
-func TestWarnings(t *testing.T) {
+func TestWarningsAndLeaks(t *testing.T) {
+	const advice = ". If that is not meant, add the exception to that rule too"
 	for rules, want := range map[string]string{
 		"shop=read,list; shop/prod=list": "rule 2 (shop/prod) has no effect: rules add up, so shop still allows read there. " +
 			"To take that away, write 'shop except shop/prod'",
@@ -39,17 +40,22 @@ func TestWarnings(t *testing.T) {
 
 		"a except a/p=read,list; a except a/p=read,update": "",
 	} {
-		if got := strings.Join(roleWith(t, "r", rules).Warnings(), "\n"); got != want {
-			t.Errorf("%s: %s", rules, got)
+		role := roleWith(t, "r", rules)
+		got, others := role.Warnings(), role.Leaks()
+		if grantsMore := strings.Contains(want, "still allows") || strings.Contains(want, ", but "); grantsMore {
+			got, others = others, got
+		}
+		if strings.TrimSuffix(strings.Join(got, "\n"), advice) != want || len(others) > 0 {
+			t.Errorf("%s: %s, and of the other kind %s", rules, got, others)
 		}
 	}
-	got := JointWarnings([]*Role{roleWith(t, "dev", "shop except shop/prod=read"), roleWith(t, "all", "/=read")})
-	if len(got) != 1 || got[0] != "in role dev, rule 1 excepts shop/prod, but rule 1 (/) of role all allows read there" {
+	got := JointLeaks([]*Role{roleWith(t, "dev", "shop except shop/prod=read"), roleWith(t, "all", "/=read")})
+	if len(got) != 1 || got[0] != "in role dev, rule 1 excepts shop/prod, but rule 1 (/) of role all allows read there"+advice {
 		t.Error(got)
 	}
 }
 
-func TestEveryPodWarnings(t *testing.T) {
+func TestEveryPodLeaks(t *testing.T) {
 	open := dsv.Binding{Roles: []string{"r"}, Variables: map[string]string{"ns": NamespaceClaim, "team": "team"}}
 	named := open
 	named.Claims = map[string][]string{"sub": {"system:serviceaccount:shop:web"}}
@@ -62,15 +68,15 @@ func TestEveryPodWarnings(t *testing.T) {
 		"apps/{ns}=read,observe":         "get observe from rule 1",
 	} {
 		roles := []*Role{roleWith(t, "r", rules)}
-		got := strings.Join(EveryPodWarnings(open, roles), "\n")
+		got := strings.Join(EveryPodLeaks(open, roles), "\n")
 		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %s", rules, got)
 		}
-		if got := EveryPodWarnings(named, roles); got != nil {
+		if got := EveryPodLeaks(named, roles); got != nil {
 			t.Errorf("%s, for one account: %s", rules, got)
 		}
 	}
-	if got := EveryPodWarnings(open, nil); len(got) != 1 {
+	if got := EveryPodLeaks(open, nil); len(got) != 1 {
 		t.Errorf("with unknown roles: %s", got)
 	}
 }

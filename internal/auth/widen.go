@@ -10,7 +10,7 @@ import (
 // Widens reports whether the row of a binding admits or gives more than its last one, and nothing less. The passes from
 // the revision oldest on survive such an update. Nodes use this rule when they apply the log, so changing it needs a
 // new format level.
-func Widens(row, last *metapb.PolicyItem, issuerKind string) (oldest uint64, widens bool) {
+func Widens(row, last *metapb.PolicyItem, issuerKind string, level uint32) (oldest uint64, widens bool) {
 	after, err := parseBinding(row)
 	if err != nil {
 		return 0, false
@@ -20,18 +20,20 @@ func Widens(row, last *metapb.PolicyItem, issuerKind string) (oldest uint64, wid
 		return 0, false
 	}
 	issuer := &Issuer{Kind: issuerKind}
-	return before.OldestRevision, after.includes(before, issuer) && !before.includes(after, issuer)
+	return before.OldestRevision, after.includes(before, issuer, level) && !before.includes(after, issuer, level)
 }
 
 // includes reports whether b admits every JWT that other does, as the same caller, with no fewer roles and for no less time.
-func (b *Binding) includes(other *Binding, issuer *Issuer) bool {
+func (b *Binding) includes(other *Binding, issuer *Issuer, level uint32) bool {
 	isStricter := func(c Condition) bool {
 		return !slices.ContainsFunc(other.Conditions, func(o Condition) bool {
 			return o.Claim == c.Claim && containsAll(c.Values, o.Values)
 		})
 	}
 	sameCallers := b.IssuerID == other.IssuerID && b.nameClaim() == other.nameClaim() && slices.Equal(b.Variables, other.Variables)
+	_, losesEvent := b.firstUnnamed(other.namedEvents(), level)
 	admitsAll := containsAll(b.Audiences, other.Audiences) &&
+		!losesEvent &&
 		!slices.ContainsFunc(b.Conditions, isStricter) &&
 		cmp.Or(b.AgeLimit(issuer), never) >= cmp.Or(other.AgeLimit(issuer), never)
 	lastsAsLong := b.TTL >= other.TTL && b.longest() >= other.longest()

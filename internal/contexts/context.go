@@ -22,6 +22,9 @@ type Context struct {
 	AdminTokenFile string `yaml:"admin_token_file,omitempty" json:"admin_token_file,omitempty"`
 	Namespace      string `yaml:"namespace,omitempty" json:"namespace,omitempty"`
 
+	// Audience is the cluster's, for which ordinary logins get their JWTs.
+	Audience string `yaml:"audience,omitempty" json:"audience,omitempty"`
+
 	// Fingerprint pins the cluster's members, and so turns end-to-end mode on.
 	Fingerprint string `yaml:"fingerprint,omitempty" json:"fingerprint,omitempty"`
 	// GatewayTokenFile has the ordinary token for what needs a gateway in that mode, such as audit queries.

@@ -30,6 +30,7 @@ type Export struct {
 	// Fingerprint comes before Addr, so that a truncated file cannot turn end-to-end mode off.
 	Fingerprint string       `yaml:"fingerprint,omitempty" json:"fingerprint,omitempty"`
 	Addr        Addrs        `yaml:"addr" json:"addr"`
+	Audience    string       `yaml:"audience,omitempty" json:"audience,omitempty"`
 	Login       *Login       `yaml:"login,omitempty" json:"login,omitempty"` // nil for a cluster that takes tokens
 	CA          Certificates `yaml:"ca_pem,omitempty" json:"ca_pem,omitempty"`
 }
@@ -81,7 +82,15 @@ func (e Export) Check() error {
 	case e.Fingerprint == "" && e.Login != nil && dsv.IsEndToEndAudience(e.Login.ClientID):
 		return errors.New("the client ID " + e.Login.ClientID + " is for end-to-end logins, so it needs a context with a fingerprint")
 	}
-	return cmp.Or(CheckName(e.Name), e.Login.check())
+	return cmp.Or(CheckName(e.Name), CheckAudience(e.Audience), e.Login.check())
+}
+
+// CheckAudience refuses a text that cannot be the audience of a context. The empty one stands for none.
+func CheckAudience(audience string) error {
+	if audience != "" && !validWord().MatchString(audience) {
+		return errors.New("the audience must be one word of ASCII, without quotes: see the key audience in the operator's cluster.yaml")
+	}
+	return nil
 }
 
 func (l *Login) check() error {

@@ -25,7 +25,7 @@ func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) 
 }
 
 // keepPasses records in a complete binding the oldest revision whose passes stay valid. last is nil for a new binding.
-func keepPasses(tx store.Txn, item, last *metapb.PolicyItem) error {
+func keepPasses(tx store.Txn, level uint32, item, last *metapb.PolicyItem) error {
 	b := item.GetBinding()
 	b.OldestRevision = 0
 	if last == nil {
@@ -35,7 +35,7 @@ func keepPasses(tx store.Txn, item, last *metapb.PolicyItem) error {
 	if err != nil {
 		return err
 	}
-	if oldest, widens := auth.Widens(item, last, issuer.GetIssuer().GetKind()); widens {
+	if oldest, widens := auth.Widens(item, last, issuer.GetIssuer().GetKind(), level); widens {
 		setOldestRevision(b, oldest)
 	}
 	return nil

@@ -102,6 +102,9 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if err := checkPath(tx, k, item, last); err != nil {
 		return nil, err
 	}
+	if err := checkAudiences(conf, item); err != nil {
+		return nil, err
+	}
 	if item.GetIssuer() != nil {
 		return item, checkIssuerMode(tx, conf.Level, item)
 	}
@@ -113,7 +116,7 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 			return nil, err
 		}
 		if conf.Level >= auth.RenewalLevel {
-			return item, keepPasses(tx, item, last)
+			return item, keepPasses(tx, conf.Level, item, last)
 		}
 	}
 	return item, nil

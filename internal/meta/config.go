@@ -37,6 +37,8 @@ type Config struct {
 
 	Protected dsv.Protected // A prefix that one CONFIG protects is protected by all later ones.
 
+	OwnAudience bool // as in dsv.SettingScope; the first CONFIG decides it for good
+
 	Holders     [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
 	NextHolders [][]dsv.NodeID // the holders once all learners have taken over; nil if there are no learners
 	Removed     []dsv.NodeID   // former members; sorted, distinct
@@ -74,6 +76,8 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	c.Epoch = before.Epoch + 1
 	if before.Epoch == 0 {
 		c.Level = cmp.Or(c.Level, Level)
+	} else {
+		c.OwnAudience = before.OwnAudience
 	}
 	if c.Generation <= before.Generation {
 		c.Generation, c.Starts = before.Generation, nil
@@ -89,6 +93,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Compromised: convert[string](c.Compromised)}
 	doc.Protected = c.Protected
+	doc.OwnAudience = c.OwnAudience
 	doc.Starts = lists.Map(c.Starts, func(p LogStart) *metapb.LogStart { return &metapb.LogStart{Offset: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
 		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
@@ -113,8 +118,11 @@ func (c Config) ID() string { return fmt.Sprintf("%x", c.Sum) }
 
 // Scope returns what settings are signed for while c is active.
 func (c Config) Scope() dsv.SettingScope {
-	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID(), Practice: c.IsPractice()}
+	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID(), Practice: c.IsPractice(), OwnAudience: c.OwnAudience}
 }
+
+// Audience returns the audience of the JWTs that are meant for this cluster.
+func (c Config) Audience() string { return c.Scope().Audience() }
 
 // PracticeMark ends the salt of the CONFIG with which a practice restore begins. It is in the salt, because a restore
 // keeps the level of its backups, and every level accepts any salt.
@@ -132,9 +140,9 @@ func (c Config) sum() []byte {
 }
 
 // Accept decodes a CONFIG and checks that it may follow before, which is the zero Config for the first. void is the
-// reason why it has no effect, or "" if it is valid. The name, k, n, w and the number of partitions never change, and
-// neither does a member's rank. The level never falls, and no prefix loses its protection. For a CONFIG that only a
-// later version understands, void is VoidTooOld, and c.TooOld names that version.
+// reason why it has no effect, or "" if it is valid. The name, the audience, k, n, w and the number of partitions never
+// change, and neither does a member's rank. The level never falls, and no prefix loses its protection. For a CONFIG
+// that only a later version understands, void is VoidTooOld, and c.TooOld names that version.
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	return acceptUpTo(Level, before, pb)
 }
@@ -157,6 +165,8 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 	case c.Level < before.Level, !c.keepsProtected(before):
 		return c, VoidConfigured
 	case before.Epoch > 0 && (c.Cluster != before.Cluster || c.Q != before.Q || c.Partitions != before.Partitions):
+		return c, VoidConfigured
+	case before.Epoch > 0 && c.OwnAudience != before.OwnAudience:
 		return c, VoidConfigured
 	case before.Epoch > 0 && !c.keepsRanks(before):
 		return c, VoidRank
@@ -197,6 +207,7 @@ func (c Config) valid() bool {
 		len(c.Operators) < 1 || len(c.Operators) > maxOperators,
 		slices.ContainsFunc(slices.Concat(c.MemberKeys, c.Operators), func(key []byte) bool { return len(key) != ed25519.PublicKeySize }),
 		c.Level < FirstLevel,
+		c.OwnAudience && c.Level < AudienceLevel,
 		c.Partitions < 1 || c.Partitions > maxPartitions,
 		c.Starts != nil && len(c.Starts) != c.Partitions+1:
 		return false
@@ -239,6 +250,7 @@ func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err 
 		return c, c.TooOld()
 	}
 	c.Protected = doc.GetProtected()
+	c.OwnAudience = doc.GetOwnAudience()
 	c.Removed, c.Compromised = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetCompromised())
 	if c.Holders, err = c.decodeHolders(doc.GetHolders()); err == nil {
 		c.NextHolders, err = c.decodeHolders(doc.GetNextHolders())

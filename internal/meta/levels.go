@@ -75,4 +75,7 @@ const (
 	ShareSetCheckLevel = 8
 	// PlainValuesLevel is the level from which a mount may have plain_values.
 	PlainValuesLevel = 8
+
+	// AudienceLevel is the level from which a cluster may have its own audience, and no binding that of another cluster.
+	AudienceLevel = 9
 )

@@ -112,7 +112,7 @@ func (r *renewalRun) setUp() {
 	put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Verbs: []string{"read"}}}}))
 	put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: issuer.JWKS(r.key)}))
 	put(auth.BindingSetting(dsv.Binding{
-		PolicyItem: item, Issuer: "a", Role: "a", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"a"}},
+		PolicyItem: item, Issuer: "a", Role: "a", Audiences: []string{"sim"}, Claims: map[string][]string{"sub": {"a"}},
 		PeriodSeconds: int64(renewalPeriod.Seconds()),
 	}))
 	c, s, _ := r.session(0)
@@ -176,7 +176,7 @@ func (r *renewalRun) add() {
 	var err error
 	switch kind := r.rnd.IntN(3); {
 	case kind == 0:
-		jwt := r.key.Sign(issuer.Claims{"iss": "a", "aud": "dsv", "sub": "a", "exp": time.Now().Add(time.Hour).Unix()})
+		jwt := r.key.Sign(issuer.Claims{"iss": "a", "aud": "sim", "sub": "a", "exp": time.Now().Add(time.Hour).Unix()})
 		made, err = c.Logins.Login(r.ctx, dsv.LoginRequest{JWT: dsv.SecretOf([]byte(jwt))})
 		r.passes = append(r.passes, l)
 	case kind == 1 && len(r.tokens) > 0:

@@ -28,7 +28,7 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 			w.administer(s)
 		}
 		item, kept := auth.Item{Name: "a"}, auth.NewToken()
-		binding := dsv.Binding{PolicyItem: item, Issuer: "a", Role: "a", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"a"}}}
+		binding := dsv.Binding{PolicyItem: item, Issuer: "a", Role: "a", Audiences: []string{"sim"}, Claims: map[string][]string{"sub": {"a"}}}
 		put(auth.RoleSetting(dsv.Role{PolicyItem: item, Rules: []dsv.Rule{{Verbs: []string{"read"}}}}))
 		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
 		put(auth.BindingSetting(binding))

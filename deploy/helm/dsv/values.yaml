@@ -1,4 +1,4 @@
-# The chart takes cluster.name, quorum, nodes, keepers and zones from cluster.yaml, which `dsvctl init` writes:
+# The chart takes cluster.name, audience, quorum, nodes, keepers and zones from cluster.yaml, which `dsvctl init` writes:
 #
 #   helm upgrade --install prod dsv-VERSION.tgz -n dsv -f prod/cluster.yaml -f my-values.yaml
 

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // AdmittedJobs names the CI jobs that a binding admits although its author may not expect them, or returns "".
@@ -12,31 +14,48 @@ func AdmittedJobs(item Item) string {
 	b, _ := item.Value.(dsv.Binding)
 	claims := jobClaims(b.Claims)
 	switch {
-	case claims.binds("repository", "repository_id", "repository_owner", "repository_owner_id", "enterprise_id", "workflow_ref"),
-		claims.hasSubject("repo:"):
+	case claims.areGitHubs():
 		return claims.gitHubJobs()
-	case claims.binds("project_path", "project_id", "namespace_path", "namespace_id", "job_project_path", "job_project_id"),
-		claims.hasSubject("project_path:"):
+	case claims.namesSourceProject(), claims.namesRunningProject():
 		return claims.gitLabJobs()
 	}
 	return ""
 }
 
+// GitHubBindingsWithoutEvents returns the bindings that may admit GitHub's jobs, and do not list their events. From
+// [auth.EventLevel] on, they refuse the events that strangers can trigger.
+func GitHubBindingsWithoutEvents(items []Item) []string {
+	issuers := IssuersIn(items)
+	return lists.FilterMap(items, func(item Item) (string, bool) {
+		b, _ := item.Value.(dsv.Binding)
+		claims := jobClaims(b.Claims)
+		forGitHub := claims.areGitHubs() || claims.binds(auth.EventClaim) || isGitHub(issuers.named(b.Issuer))
+		listsEvents := claims.all(auth.EventClaim, func(event string) bool { return !strings.Contains(event, "*") })
+		return item.Path, forGitHub && !listsEvents && !item.Orphan
+	})
+}
+
+// isGitHub reports whether an issuer, which may be nil, has a URL of GitHub's cloud or of its Enterprise Server.
+func isGitHub(i *dsv.Issuer) bool {
+	return i != nil && (strings.HasPrefix(i.Issuer, "https://token.actions.") || strings.HasSuffix(i.Issuer, "/_services/token"))
+}
+
 // jobClaims are the accepted values of each claim that a binding checks.
 type jobClaims map[string][]string
 
+func (c jobClaims) areGitHubs() bool {
+	return c.hasSubject("repo:") ||
+		c.binds("repository", "repository_id", "repository_owner", "repository_owner_id", "enterprise_id", "workflow_ref")
+}
+
 func (c jobClaims) gitHubJobs() string {
 	hasEnvironment := c.binds("environment") || c.all("sub", containing(":environment:"))
-	mayBeBranch := func(ref string) bool { return !strings.HasPrefix(ref, "refs/tags/") }
 	switch {
 	case !c.limitsRefs() && hasEnvironment:
 		return "jobs of every branch, unless the environment's settings at GitHub limit its deployment branches. " +
 			"Check that, or also bind a branch or a tag"
 	case !c.limitsRefs():
 		return "jobs of every branch. For production, bind a branch or a tag"
-	case !hasEnvironment && !c.binds("event_name") && slices.ContainsFunc(c.values("ref"), mayBeBranch):
-		return "jobs of every event, including pull_request_target and workflow_run, which a fork can trigger. " +
-			"To admit only pushes, add the claim event_name=push"
 	}
 	return ""
 }
@@ -47,9 +66,6 @@ func (c jobClaims) gitLabJobs() string {
 	switch {
 	case c.all("environment_protected", isTrue), c.all("ref_protected", isTrue):
 		return ""
-	case !c.limitsRefs() && c.binds("environment"):
-		return "jobs of every branch, since any job can name an environment that is not protected. " +
-			"Protect it at GitLab, and add the claim environment_protected=true"
 	case !c.limitsRefs():
 		return "jobs of every branch. For production, bind a branch or a tag, and add the claim ref_protected=true"
 	case namesPattern, admitsEveryTag:
@@ -58,6 +74,28 @@ func (c jobClaims) gitLabJobs() string {
 	}
 	return ""
 }
+
+// gitLabLeaks reports the claims that seem to keep jobs of GitLab out, and do not.
+func (c jobClaims) gitLabLeaks() (leaks []string) {
+	if c.namesRunningProject() && !c.namesSourceProject() {
+		leaks = append(leaks, "it also admits the code and the branch names of a fork, whose merge request can run in that project: add --project")
+	}
+	isGitLab := c.namesSourceProject() || c.namesRunningProject()
+	if isGitLab && c.binds("environment") && !c.binds("environment_protected") && !c.limitsRefs() {
+		leaks = append(leaks, "it admits jobs of every branch, since any job can name an environment that is not protected. "+
+			"Protect it at GitLab, and add the claim environment_protected=true")
+	}
+	return leaks
+}
+
+// namesSourceProject reports whether the claims say whose code a job of GitLab runs.
+func (c jobClaims) namesSourceProject() bool {
+	return c.hasSubject("project_path:") ||
+		c.binds("project_path", "project_id", "namespace_path", "namespace_id", "source_project_path", "source_project_id")
+}
+
+// namesRunningProject reports whether the claims say in which project a job of GitLab runs.
+func (c jobClaims) namesRunningProject() bool { return c.binds("job_project_path", "job_project_id") }
 
 // limitsRefs reports whether the claims keep out the jobs of a branch with an arbitrary name.
 func (c jobClaims) limitsRefs() bool {

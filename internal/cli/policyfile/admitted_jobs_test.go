@@ -1,6 +1,7 @@
 package policyfile
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,8 +18,8 @@ func TestChangeNamesUnexpectedJobs(t *testing.T) {
 		{BindingSpec{Repository: shop}, "every branch"},
 		{BindingSpec{Repository: shop, Claims: push}, "every branch"},
 		{BindingSpec{Project: shop}, "every branch"},
-		{BindingSpec{Repository: shop, Branch: main}, "pull_request_target"},
-		{BindingSpec{Repository: Values{"123"}, Branch: main, Tag: Values{"v*"}}, "pull_request_target"},
+		{BindingSpec{Repository: shop, Branch: main}, ""},
+		{BindingSpec{Repository: Values{"123"}, Branch: main, Tag: Values{"v*"}}, ""},
 		{BindingSpec{Repository: shop, Branch: main, Claims: push}, ""},
 		{BindingSpec{Repository: shop, Tag: Values{"v*"}}, ""},
 		{BindingSpec{Repository: shop, Environment: production}, "deployment branches"},
@@ -30,7 +31,7 @@ func TestChangeNamesUnexpectedJobs(t *testing.T) {
 		{BindingSpec{Subject: Values{"repo:acme/shop:ref:refs/heads/main"}}, ""},
 		{BindingSpec{Claims: claim("workflow_ref", "acme/shop/.github/workflows/deploy.yml@*")}, "every branch"},
 		{BindingSpec{Claims: claim("workflow_ref", "acme/shop/.github/workflows/deploy.yml@refs/heads/main")}, ""},
-		{BindingSpec{Project: shop, Environment: production}, "environment_protected=true"},
+		{BindingSpec{Project: shop, Environment: production}, "every branch"},
 		{BindingSpec{Project: shop, Environment: production, Claims: claim("environment_protected", "true", "false")}, "every branch"},
 		{BindingSpec{Project: shop, Environment: production, Claims: claim("environment_protected", "true")}, ""},
 		{BindingSpec{Project: shop, Environment: production, Branch: main}, ""},
@@ -58,5 +59,27 @@ func TestChangeNamesUnexpectedJobs(t *testing.T) {
 		if !strings.Contains(change.Admits, c.want) || c.want == "" && change.Admits != "" {
 			t.Errorf("%v admits %q, want %q", item.Fields, change.Admits, c.want)
 		}
+	}
+}
+
+func TestGitHubBindingsWithoutEvents(t *testing.T) {
+	shop := Values{"acme/shop"}
+	var items []Item
+	for path, spec := range map[string]Spec{
+		"github":         IssuerSpec{},
+		"github/subject": BindingSpec{Role: Values{"r"}, Subject: Values{"customized"}},
+		"ci/plain":       BindingSpec{Role: Values{"r"}, Repository: shop},
+		"ci/wildcard":    BindingSpec{Role: Values{"r"}, Repository: shop, Claims: map[string]Values{"event_name": {"push", "pull_request*"}}},
+		"ci/named":       BindingSpec{Role: Values{"r"}, Repository: shop, Claims: map[string]Values{"/event_name": {"push"}}},
+		"ci/gitlab":      BindingSpec{Role: Values{"r"}, Project: shop},
+	} {
+		item, err := spec.Item(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		items = append(items, item)
+	}
+	if got := sortedSet(GitHubBindingsWithoutEvents(items)); !slices.Equal(got, []string{"ci/plain", "ci/wildcard", "github/subject"}) {
+		t.Error(got)
 	}
 }

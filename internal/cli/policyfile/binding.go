@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 )
@@ -64,7 +63,7 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	}
 	defaultAudience := len(s.Audience) == 0
 	if defaultAudience {
-		s.Audience = Values{client.DefaultAudience}
+		s.Audience = Values{dsv.SharedAudience}
 	}
 	if len(s.Email) > 0 {
 		s.NameClaim = cmp.Or(s.NameClaim, "email")

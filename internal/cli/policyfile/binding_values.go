@@ -149,29 +149,49 @@ func negationWarnings(b dsv.Binding) (warnings []string) {
 	return warnings
 }
 
-// variableWarnings warns where the variables of a binding do not match those of its roles.
-// It returns nothing unless all the roles are known.
-func variableWarnings(b dsv.Binding, roles []*auth.Role) (warnings []string) {
-	if len(roles) < len(b.Roles) {
-		return nil
+// exclusionMark finds the signs with which other tools exclude a value, or its last segment.
+var exclusionMark = lazy.Regexp(`(^|[/:])([!^~-]|not )`)
+
+// falseExclusions reports the values that look like exclusions from a wildcard, which admits them all the same.
+func falseExclusions(b dsv.Binding) (leaks []string) {
+	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
+		others := auth.Condition{Values: slices.DeleteFunc(slices.Clone(b.Claims[claim]), exclusionMark().MatchString)}
+		for _, value := range b.Claims[claim] {
+			if meant := exclusionMark().ReplaceAllString(value, "$1"); meant != value && others.Accepts(meant) {
+				leaks = append(leaks, fmt.Sprintf("the value %.100q of %s looks like an exclusion, but another value admits %.100q. "+
+					"Bindings have no exclusions: list the values to admit", value, claim, meant))
+			}
+		}
 	}
-	used := map[string]bool{}
+	return leaks
+}
+
+// unfilledVariableWarnings warns of the variables in the roles that a binding does not fill.
+func unfilledVariableWarnings(b dsv.Binding, roles []*auth.Role) (warnings []string) {
 	for _, role := range roles {
 		for _, variable := range variablesOf(role) {
-			used[variable] = true
 			if b.Variables[variable] == "" {
 				warnings = append(warnings, fmt.Sprintf("nothing fills {%s} in the role %s, so those rules grant nothing: "+
 					"give --var %[1]s=CLAIM", variable, role.Name))
 			}
 		}
 	}
+	return warnings
+}
+
+// unusedVariables reports the variables of a binding that confine nobody. It returns nothing unless all roles are known.
+func unusedVariables(b dsv.Binding, roles []*auth.Role) (leaks []string) {
+	if len(roles) < len(b.Roles) {
+		return nil
+	}
 	for _, variable := range slices.Sorted(maps.Keys(b.Variables)) {
-		if !used[variable] {
-			warnings = append(warnings, fmt.Sprintf("none of its roles has {%s}, so its logins get the same rights whatever %s is",
-				variable, b.Variables[variable]))
+		uses := func(role *auth.Role) bool { return slices.Contains(variablesOf(role), variable) }
+		if !slices.ContainsFunc(roles, uses) {
+			leaks = append(leaks, fmt.Sprintf("none of its roles has {%s}, so its logins get the same rights whatever %s is: "+
+				"write {%[1]s} into a rule, or leave the variable out", variable, b.Variables[variable]))
 		}
 	}
-	return warnings
+	return leaks
 }
 
 func variablesOf(role *auth.Role) (names []string) {

@@ -38,7 +38,12 @@ func Export(current []Item, prefix auth.Prefix) (text []byte, notes []string, er
 			}
 			v = normalizeBinding(v, item.DeletedRoles)
 			item = bindingItem(v)
-			doc.Bindings[item.Path] = bindingSpecOf(v)
+			spec := bindingSpecOf(v)
+			if hasClusterAudience(v) {
+				spec.Audience = nil
+				item = item.withAudience(dsv.SharedAudience) // So the file reads until it is applied to a cluster.
+			}
+			doc.Bindings[item.Path] = spec
 		}
 		exported = append(exported, item)
 	}

@@ -33,10 +33,7 @@ func (all Issuers) Complete(item Item) Item {
 	if issuer := all.named(b.Issuer); !item.defaultAudience || issuer == nil || !issuer.EndToEnd {
 		return item
 	}
-	b.Audiences = []string{dsv.EndToEndAudience}
-	completed := bindingItem(b)
-	completed.Warnings = item.Warnings
-	return completed
+	return item.withAudience(dsv.EndToEndAudience)
 }
 
 // Counterparts returns the names of the issuers through which the callers of one issuer log in in the other mode,
@@ -65,8 +62,8 @@ func (all Issuers) PossibleCounterparts(name string) []string {
 	})
 }
 
-// audienceWarnings warns of an end-to-end issuer whose JWTs clients cannot recognize by themselves.
-func audienceWarnings(i dsv.Issuer) []string {
+// audienceLeaks reports an end-to-end issuer whose JWTs clients cannot recognize by themselves.
+func audienceLeaks(i dsv.Issuer) []string {
 	if !i.EndToEnd || i.Audience == "" || dsv.IsEndToEndAudience(i.Audience) {
 		return nil
 	}

@@ -8,43 +8,65 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// RuleWarnings warns of rules that may not work as they look, in a role or as a binding grants them.
-// It finds the binding's roles in items. For an issuer, it warns of what its audience does not protect.
+// Check finds what may not work as it looks in an item. It finds a binding's roles in items.
+type Check func(item Item, items []Item) []string
+
+// RuleWarnings is the Check for what grants no more than it seems to, and perhaps less.
 func RuleWarnings(item Item, items []Item) []string {
 	switch value := item.Value.(type) {
 	case dsv.Role:
 		return auth.RoleOf(value).Warnings()
-	case dsv.Issuer:
-		return audienceWarnings(value)
 	case dsv.Binding:
-		roles := rolesNamed(value.Roles, items)
-		return slices.Concat(variableWarnings(value, roles), auth.JointWarnings(roles), auth.EveryPodWarnings(value, roles))
+		return unfilledVariableWarnings(value, rolesNamed(value.Roles, items))
 	}
 	return nil
 }
 
-// JointWarnings warns of the exceptions in the named roles that another of those roles undoes. It finds the roles in items.
-func JointWarnings(names []string, items []Item) []string {
-	return auth.JointWarnings(rolesNamed(names, items))
+// Leaks is the Check for what grants more than it seems to.
+func Leaks(item Item, items []Item) []string {
+	switch value := item.Value.(type) {
+	case dsv.Role:
+		return auth.RoleOf(value).Leaks()
+	case dsv.Issuer:
+		return audienceLeaks(value)
+	case dsv.Binding:
+		roles := rolesNamed(value.Roles, items)
+		return slices.Concat(
+			falseExclusions(value),
+			jobClaims(value.Claims).gitLabLeaks(),
+			unusedVariables(value, roles),
+			auth.JointLeaks(roles),
+			auth.EveryPodLeaks(value, roles),
+		)
+	}
+	return nil
 }
 
-// SideEffects returns the new warnings that the other bindings of a cluster get once the wanted items are stored.
-func SideEffects(current, wanted []Item) (warnings []string) {
-	replaced := byRef(wanted)
+// JointWarnings reports the exceptions in the named roles that another of those roles undoes. It finds the roles in items.
+func JointWarnings(names []string, items []Item) []string {
+	return auth.JointLeaks(rolesNamed(names, items))
+}
+
+// Added returns what the check finds among the items after a change, and has not found before it. It looks at the wanted
+// items, and at the bindings that need them.
+func (check Check) Added(before, after, wanted []Item) (found []string) {
+	old, replaced := byRef(before), byRef(wanted)
 	isReplaced := func(r Ref) bool { return replaced[r].Ref == r }
-	after := Merge(current, wanted)
-	for _, item := range current {
-		if item.Orphan || isReplaced(item.Ref) || !slices.ContainsFunc(item.Needs, isReplaced) {
+	for _, item := range after {
+		if item.Orphan || !isReplaced(item.Ref) && !slices.ContainsFunc(item.Needs, isReplaced) {
 			continue
 		}
-		before := RuleWarnings(item, current)
-		for _, warning := range RuleWarnings(item, after) {
-			if !slices.Contains(before, warning) {
-				warnings = append(warnings, fmt.Sprintf("%v: %s", item.Ref, warning))
+		var known []string
+		if last := old[item.Ref]; !last.Orphan {
+			known = check(last, before)
+		}
+		for _, text := range check(item, after) {
+			if !slices.Contains(known, text) {
+				found = append(found, fmt.Sprintf("%v: %s", item.Ref, text))
 			}
 		}
 	}
-	return warnings
+	return found
 }
 
 // Merge returns the wanted items, and those of current that they do not replace.

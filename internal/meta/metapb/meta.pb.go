@@ -2317,18 +2317,19 @@ type ConfigDocument struct {
 	K             uint32                 `protobuf:"varint,7,opt,name=k,proto3" json:"k,omitempty"`
 	W             uint32                 `protobuf:"varint,8,opt,name=w,proto3" json:"w,omitempty"`
 	Partitions    uint32                 `protobuf:"varint,9,opt,name=partitions,proto3" json:"partitions,omitempty"`
-	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`                     // of the log: 0 is the first
-	Starts        []*LogStart            `protobuf:"bytes,11,rep,name=starts,proto3" json:"starts,omitempty"`                              // for each partition, then for the control topic; none in generation 0
-	Closed        bool                   `protobuf:"varint,12,opt,name=closed,proto3" json:"closed,omitempty"`                             // the log ends here: later records have no effect
-	Holders       [][]byte               `protobuf:"bytes,13,rep,name=holders,proto3" json:"holders,omitempty"`                            // for each partition: one byte for each rank, which is the holder's index in members
-	NextHolders   [][]byte               `protobuf:"bytes,14,rep,name=next_holders,json=nextHolders,proto3" json:"next_holders,omitempty"` // the same, once all learners have replaced their holders; none without learners
-	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`                            // former members; sorted, distinct
-	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`                        // of members that came later, sorted
-	Compromised   []string               `protobuf:"bytes,17,rep,name=compromised,proto3" json:"compromised,omitempty"`                    // those of removed that an attacker has controlled; sorted, distinct
-	Salt          []byte                 `protobuf:"bytes,18,opt,name=salt,proto3" json:"salt,omitempty"`                                  // nobody but the operator knows it in advance, so no node knows the next CONFIG's id
-	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`                               // the format level of later records; a node that does not support it stops before this CONFIG
-	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`                          // the version of DSV that raised the level, for messages
-	Protected     []string               `protobuf:"bytes,22,rep,name=protected,proto3" json:"protected,omitempty"`                        // from level 6 on: see dsv.Protected; sorted, and none under another
+	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`                      // of the log: 0 is the first
+	Starts        []*LogStart            `protobuf:"bytes,11,rep,name=starts,proto3" json:"starts,omitempty"`                               // for each partition, then for the control topic; none in generation 0
+	Closed        bool                   `protobuf:"varint,12,opt,name=closed,proto3" json:"closed,omitempty"`                              // the log ends here: later records have no effect
+	Holders       [][]byte               `protobuf:"bytes,13,rep,name=holders,proto3" json:"holders,omitempty"`                             // for each partition: one byte for each rank, which is the holder's index in members
+	NextHolders   [][]byte               `protobuf:"bytes,14,rep,name=next_holders,json=nextHolders,proto3" json:"next_holders,omitempty"`  // the same, once all learners have replaced their holders; none without learners
+	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`                             // former members; sorted, distinct
+	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`                         // of members that came later, sorted
+	Compromised   []string               `protobuf:"bytes,17,rep,name=compromised,proto3" json:"compromised,omitempty"`                     // those of removed that an attacker has controlled; sorted, distinct
+	Salt          []byte                 `protobuf:"bytes,18,opt,name=salt,proto3" json:"salt,omitempty"`                                   // nobody but the operator knows it in advance, so no node knows the next CONFIG's id
+	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`                                // the format level of later records; a node that does not support it stops before this CONFIG
+	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`                           // the version of DSV that raised the level, for messages
+	Protected     []string               `protobuf:"bytes,22,rep,name=protected,proto3" json:"protected,omitempty"`                         // from level 6 on: see dsv.Protected; sorted, and none under another
+	OwnAudience   bool                   `protobuf:"varint,23,opt,name=own_audience,json=ownAudience,proto3" json:"own_audience,omitempty"` // from level 9 on, and the same in all CONFIGs: see dsv.ClusterAudience
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2508,6 +2509,13 @@ func (x *ConfigDocument) GetProtected() []string {
 		return x.Protected
 	}
 	return nil
+}
+
+func (x *ConfigDocument) GetOwnAudience() bool {
+	if x != nil {
+		return x.OwnAudience
+	}
+	return false
 }
 
 // Where a member is reached, as host:port.
@@ -4515,7 +4523,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\"B\n" +
 	"\x06Config\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xdb\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\xfe\x04\n" +
 	"\x0eConfigDocument\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -4543,7 +4551,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04salt\x18\x12 \x01(\fR\x04salt\x12\x14\n" +
 	"\x05level\x18\x14 \x01(\rR\x05level\x12\x1a\n" +
 	"\bsoftware\x18\x15 \x01(\tR\bsoftware\x12\x1c\n" +
-	"\tprotected\x18\x16 \x03(\tR\tprotected\"_\n" +
+	"\tprotected\x18\x16 \x03(\tR\tprotected\x12!\n" +
+	"\fown_audience\x18\x17 \x01(\bR\vownAudience\"_\n" +
 	"\aAddress\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
 	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x16\n" +

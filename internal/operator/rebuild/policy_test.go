@@ -34,7 +34,7 @@ func TestARestoreKeepsThePolicyThatKBackupsHave(t *testing.T) {
 		issuer("old")
 		widened := role(auth.Item{Name: "widened"}, "shop")
 		binding := put(auth.BindingSetting(dsv.Binding{
-			PolicyItem: auth.Item{Name: "b"}, Issuer: "old", Role: "old", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"a"}},
+			PolicyItem: auth.Item{Name: "b"}, Issuer: "old", Role: "old", Audiences: []string{"old"}, Claims: map[string][]string{"sub": {"a"}},
 		}))
 		a.snap(0)
 		a.snap(1)

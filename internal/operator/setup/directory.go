@@ -124,6 +124,7 @@ func (d *Directory) copyFile(from, to string) error {
 
 // WriteTopology saves Topology in cluster.yaml.
 func (d *Directory) WriteTopology() error {
+	d.Topology.Audience = d.Topology.storedAudience()
 	return d.WriteYAML(d.Layout().Topology(), "# The topology of this cluster. Written by dsvctl init, which reads it when it is run again.\n", d.Topology)
 }
 

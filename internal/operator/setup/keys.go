@@ -56,6 +56,7 @@ func (t *Topology) SignFirstConfig(k Keys) error {
 		return err
 	}
 	c.Protected = protected
+	c.OwnAudience = t.Audience != dsv.SharedAudience
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
 	if err != nil {
 		return err

@@ -113,6 +113,9 @@ func (m *maker) resume(old Topology) error {
 	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
+	if asked.Audience == "" || asked.Audience == old.clusterAudience() {
+		asked.Audience = old.Audience
+	}
 	asked.KeepPartitions(old.Log.Partitions)
 	asked.Log.Kafka.ManagedSettings = old.Log.Kafka.ManagedSettings
 	if !bytes.Equal(crypt.Must(yaml.Marshal(asked)), crypt.Must(yaml.Marshal(old))) {

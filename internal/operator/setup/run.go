@@ -68,6 +68,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		}
 	}
 	d.PrintMachines(o.Bundles)
+	d.printAudience()
 	d.printOperatorKeys()
 	err = d.PrintCustodians()
 	if err == nil && o.Offline && !Exists(d.Layout().Token()) { // with a token, the log was made before

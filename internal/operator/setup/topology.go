@@ -32,6 +32,8 @@ type Topology struct {
 	Cluster config.ClusterConfig `yaml:"cluster"`
 	// Config is the signed first CONFIG record in base64, from which the ID is derived. init writes it.
 	Config string `yaml:"config,omitempty"`
+	// Audience is the cluster's own, which init writes. Before that, dsv.SharedAudience asks for a cluster without one.
+	Audience string `yaml:"audience,omitempty"`
 	// Fingerprint is that of custodian.Cluster. It is empty until an operator key is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
 	// Protected lists the prefixes that init or a restore protects, with / for all. Later it follows the log.
@@ -132,6 +134,7 @@ func (t *Topology) check(f *config.Faults) {
 	t.checkAsConfig(f)
 	t.checkZones(f)
 	t.checkBackups(f)
+	t.checkAudience(f)
 	if _, err := ParseProtected(t.Protected); err != nil {
 		f.Add("protected", "cannot be used: %v", err)
 	}

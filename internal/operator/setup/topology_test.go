@@ -64,7 +64,7 @@ func TestTopologyFaults(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
 		{"no name", "cluster: {name: prod}\n", "", "cluster.name: is missing"},
 		{"a bad name", "prod", "my_cluster", `cluster.name: "my_cluster" must be at most 63 of [a-z0-9-]`},
-		{"unknown key", "log:", "zone: a\nlog:", "zone: is not a known key: use cluster, config, fingerprint, protected, quorum, log, nodes, names, keepers, zones, keep_backups"},
+		{"unknown key", "log:", "zone: a\nlog:", "zone: is not a known key: use cluster, config, audience, fingerprint, protected, quorum, log, nodes, names, keepers, zones, keep_backups"},
 		{"unknown key of a node", "{id: n1,", "{id: n1, rack: 1,", "nodes[0].rack: is not a known key: use id, host, names, ports, data_dir, backups"},
 		{"no host", ", host: vault1.example.com", "", `nodes[0].host: is missing: use a name or an address`},
 		{"a host with a port", "host: vault1.example.com", "host: \"vault1.example.com:8400\"", `nodes[0].host: "vault1.example.com:8400" must be a name or an address, without a port`},

@@ -29,6 +29,7 @@ func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(po
 func newTopology(firstPort int) (setup.Topology, error) {
 	t := setup.Topology{Cluster: config.ClusterConfig{Name: "dev"}, Log: config.LogConfig{TLS: true}}
 	t.Log.Partitions = config.Default().Log.Partitions // A program that is tried here must not count on one partition.
+	t.Audience = dsv.SharedAudience                    // A trial needs no setting to log in.
 	ports, err := portsFrom(firstPort, 3*Nodes+Keepers+1)
 	if err != nil {
 		return t, err

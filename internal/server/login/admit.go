@@ -60,13 +60,14 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 		return admitted{{issuer: issuers[i]}}, errs[i]
 	}
 
+	level := s.partitions.Config().Level
 	var candidates, unnamed []candidate
 	for i, issuer := range issuers {
 		if errs[i] != nil {
 			continue
 		}
 		for _, binding := range bindingsOf(policy, issuer, bindingName) {
-			v := checkClaims(policy, issuer, binding, t, time.Now())
+			v := checkClaims(policy, issuer, binding, t, time.Now(), level)
 			c := candidate{claimsResult: v, issuer: issuer, binding: binding, key: keys[i]}
 			if bindingName != "" || !binding.RequiresExplicitLogin() {
 				candidates = append(candidates, c)
@@ -78,7 +79,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	if len(candidates) == 0 && len(unnamed) == 0 {
 		return admitted{{issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
 	}
-	chosen, err := choose(candidates, unnamed, t, s.partitions.Config().Level)
+	chosen, err := choose(candidates, unnamed, t, level)
 	if err != nil {
 		return chosen, err
 	}

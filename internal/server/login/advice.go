@@ -18,7 +18,7 @@ func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 	}
 	switch {
 	case e.Claim == "aud":
-		return "get a JWT for the binding's audience (DSV_AUDIENCE, or a person's --client-id), or give the binding this one with --audience"
+		return "get a JWT for the binding's audience, which an administrator knows (DSV_AUDIENCE, the context's audience, or a person's --client-id)"
 	case missing && auth.ClaimValues(t.Claims, pointer) != nil:
 		return "the claim is nested in the JWT, so the binding must name it " + pointer
 	case missing && t.Text("_claim_names", e.Claim) != "":

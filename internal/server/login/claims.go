@@ -39,8 +39,8 @@ type claimsResult struct {
 	faults []dsv.Fault // the reasons for which the binding does not admit the JWT
 }
 
-// checkClaims checks a JWT's times and claims against a binding, as of now.
-func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time) claimsResult {
+// checkClaims checks a JWT's times and claims against a binding, as of now and at a format level.
+func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time, level uint32) claimsResult {
 	v := claimsResult{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
 	var err error
 	if v.name, err = binding.Match(t.Claims); err != nil {
@@ -51,6 +51,13 @@ func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding
 				v.faults = append(v.faults, mismatch(binding, e, t))
 			}
 		}
+	} else if event, found := binding.UnnamedEvent(t.Claims, level); found {
+		v.faults = append(v.faults, dsv.Fault{
+			Name: auth.EventClaim,
+			Code: dsv.ReasonClaim,
+			Detail: fmt.Sprintf("binding %s: strangers can trigger the event %.64q, and the binding does not name it; "+
+				"if the job may have these secrets, an administrator adds --claim %s=%.64[2]s", binding.Path(), event, auth.EventClaim),
+		})
 	}
 	if v.values, err = binding.Values(t.Claims); err != nil {
 		v.faults = append(v.faults, mismatch(binding, err, t))

@@ -110,7 +110,7 @@ func (d Direct) Endorse(ctx context.Context, q direct.Login) (signature []byte, 
 	if err != nil || terms.Issuer.ID != a.issuer.ID {
 		return nil, l, errTermsChanged
 	}
-	if err := checkPass(settings.Policy(), pass, terms, a.jwt, time.Now()); err != nil {
+	if err := checkPass(settings.Policy(), pass, terms, a.jwt, time.Now(), d.s.partitions.Config().Level); err != nil {
 		return nil, l, withFixedTimeTexts(err)
 	}
 	return d.s.identity.Endorse(q.Pass), describePass(settings, terms, pass, a.jwt), nil

@@ -36,7 +36,7 @@ func (s *Service) Endorse(ctx context.Context, gateway dsv.NodeID, q *wire.Endor
 	if err := checkMode(terms.Issuer, t, false); err != nil {
 		return nil, err
 	}
-	if err := checkPass(settings.Policy(), pass, terms, t, time.Now()); err != nil {
+	if err := checkPass(settings.Policy(), pass, terms, t, time.Now(), s.partitions.Config().Level); err != nil {
 		return nil, err
 	}
 	key, err := s.keys.byFingerprint(ctx, terms.Issuer, t, q.GetKey())
@@ -70,12 +70,12 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 }
 
 // checkPass returns nil if a JWT entitles its bearer to a pass, provided that its issuer has signed it.
-func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time) error {
+func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time, level uint32) error {
 	if err := checkOrigin(terms.Issuer, t); err != nil {
 		return err
 	}
 	for i, admission := range pass.Admissions() {
-		switch v := checkClaims(policy, terms.Issuer, terms.Bindings[i], t, now); {
+		switch v := checkClaims(policy, terms.Issuer, terms.Bindings[i], t, now, level); {
 		case len(v.faults) > 0:
 			return dsv.LoginRefused(v.faults[0], v.faults[1:]...)
 		case v.name != pass.Name:

@@ -218,7 +218,7 @@ var accessLines = []line{
 				b.Variables = map[string]string{"team": "team"}
 				c.set(auth.BindingSetting(b))
 			}
-			jwt := c.jwts.Sign(issuer.Claims{"aud": "dsv", "sub": subject, "team": c.name})
+			jwt := c.jwts.Sign(issuer.Claims{"aud": "survival", "sub": subject, "team": c.name})
 			login, err := c.api().Login(c.ctx, dsv.LoginRequest{Issuer: c.name, JWT: secret(jwt)})
 			c.ok(nil, err)
 			c.tokens["pass"] = login.Token
@@ -323,7 +323,7 @@ func (c *cell) binding() (role, from, binding string) {
 func (c *cell) bindingOf(role string) dsv.Binding {
 	return dsv.Binding{
 		PolicyItem: dsv.PolicyItem{Name: role}, Issuer: c.name, Role: role,
-		Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {subject}}, TTLSeconds: 3600,
+		Audiences: []string{"survival"}, Claims: map[string][]string{"sub": {subject}}, TTLSeconds: 3600,
 	}
 }
 
@@ -338,7 +338,7 @@ func (c *cell) accessor(name string) string {
 }
 
 func (c *cell) loginRequest() dsv.LoginRequest {
-	claims := issuer.Claims{"aud": "dsv", "sub": subject, "job_id": "7"} // From level 8 on, the pass carries this replica.
+	claims := issuer.Claims{"aud": "survival", "sub": subject, "job_id": "7"} // From level 8 on, the pass carries this replica.
 	return dsv.LoginRequest{Issuer: c.name, Binding: c.name, JWT: secret(c.jwts.Sign(claims))}
 }
 

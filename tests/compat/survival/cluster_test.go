@@ -52,6 +52,15 @@ var clusterLines = []line{
 		shows: []string{"with 5 members and k = 3"},
 	},
 	{
+		name:  "the cluster's audience",
+		write: func(*cell) {},
+		read: func(r *reader) {
+			scope, err := r.api().SettingScope(r.ctx)
+			r.note("audience", scope.Audience(), err)
+		},
+		shows: []string{"audience: dsv"},
+	},
+	{
 		name:  "zones",
 		write: nameZones,
 		read: func(r *reader) {

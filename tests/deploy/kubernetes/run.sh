@@ -77,12 +77,13 @@ printf from-dsv | dsvctl secret create shop/prod:GREETING -
 dsvctl role create shop --rule shop/prod=reader --admin-token-file prod/admin.token
 DSV_ADMIN_TOKEN_FILE=prod/admin.token as_the_page_says "trust the cluster"
 as_the_page_says "prepare the namespace"
-page pod.yaml | kubectl create -f -
+audience=$(sed -n "s/^audience: //p" prod/cluster.yaml)
+page pod.yaml | sed "s/dsv-3f9a2c71b04e/$audience/" | kubectl create -f -
 within 90 eval 'kubectl -n shop logs web | grep "the server has from-dsv"'
 kubectl -n shop delete pod web --now
 step "another service account does not, nor a token for the API server"
 refused_for() { { dsvctl login kubernetes/web --jwt-file pod.jwt --explain -o json || true; } | grep "$1"; }
-kubectl -n shop create token default --audience dsv >pod.jwt
+kubectl -n shop create token default --audience "$audience" >pod.jwt
 refused_for claim_mismatch
 kubectl -n shop create token web >pod.jwt
 refused_for wrong_audience

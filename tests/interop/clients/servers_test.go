@@ -43,7 +43,7 @@ func check(t *testing.T, err error) {
 }
 
 func startDSV(t *testing.T) site {
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir()})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), SharedAudience: true})
 	check(t, err)
 	t.Cleanup(func() { check(t, c.Close()) })
 	token, err := c.Token()

@@ -30,7 +30,7 @@ func TestLogins(t *testing.T) {
 	ports, err := dev.FreePorts(2)
 	must(t, err)
 	issuer := fmt.Sprintf("https://127.0.0.1:%d/realms/corp", ports[0])
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Bin: os.Getenv("DSV_TEST_BIN"), Configure: signInAt(issuer)})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), SharedAudience: true, Bin: os.Getenv("DSV_TEST_BIN"), Configure: signInAt(issuer)})
 	must(t, err)
 	defer c.Close()
 	fingerprint, err := c.Protect(t.Context(), "pay")

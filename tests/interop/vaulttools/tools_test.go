@@ -17,7 +17,7 @@ func TestTools(t *testing.T) {
 	if tools == "" {
 		t.Skip("make test-vault-tools runs this")
 	}
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir()})
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), SharedAudience: true})
 	check(t, err)
 	t.Cleanup(func() { check(t, c.Close()) })
 	token, err := c.Token()

@@ -53,6 +53,8 @@ type Options struct {
 	Java       []string      // more flags for the JVMs of the brokers
 	Env        []string      // of the nodes
 	Drain      time.Duration // api.drain of the nodes
+	// SharedAudience gives the cluster the audience dsv, as dsvnode dev has it. The programs of a release refuse it.
+	SharedAudience bool
 	// Configure, where set, may change the configuration file of node i before its first start.
 	Configure func(c *Cluster, i int) error
 	// Front, if set, is called for each port that the processes use among themselves: "n1 peer", "n1 gossip" (which
@@ -273,6 +275,9 @@ func (c *Cluster) plan() error {
 	q := c.opt.Quorum
 	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	c.topo.Zones = c.opt.Zones
+	if c.opt.SharedAudience {
+		c.topo.Audience = dsv.SharedAudience
+	}
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))

@@ -12,7 +12,7 @@ import (
 )
 
 // Trust creates an issuer, and a role and a binding of its name, through which a subject gets all rights for ttl.
-// It returns once every node has them.
+// It returns once every node has them. An ordinary issuer needs Options.SharedAudience.
 func (c *Cluster) Trust(ctx context.Context, i dsv.Issuer, subject string, ttl time.Duration) error {
 	gateway, err := c.Client()
 	if err != nil {

@@ -35,6 +35,7 @@ type Options struct {
 	Partitions  int
 	Disk        bool   // Badger in directories of the test, and the log too: see RollBackLog
 	Level       uint32 // the format level of log records; 0 is the newest
+	OwnAudience bool
 	StagedBytes int64
 	KeepLog     time.Duration
 	// Stopped leaves the nodes unstarted: a test starts those it wants.
@@ -116,6 +117,7 @@ func (c *Cluster) setUp() {
 	c.conf = meta.Config{Cluster: "test", Members: c.Members()[:c.opt.Nodes-c.opt.NonMembers], Operators: [][]byte{public}, Q: c.opt.Quorum, Partitions: c.opt.Partitions}
 	c.conf.Level = c.opt.Level
 	c.conf.MemberKeys = c.memberKeys()[:c.opt.Nodes-c.opt.NonMembers]
+	c.conf.OwnAudience = c.opt.OwnAudience
 	config, err := c.conf.Sign(operator, meta.Config{})
 	c.Must(err)
 	cfg := c.LogConfig("raw", c.inc)

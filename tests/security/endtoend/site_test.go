@@ -85,7 +85,7 @@ func (s *site) start(dir string, q dsv.Quorum) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*waitTimeout)
 	defer cancel()
-	if s.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Nodes: q.N + s.extra, Quorum: q, Partitions: 2}); err != nil {
+	if s.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: dir, Bin: bin, Nodes: q.N + s.extra, Quorum: q, Partitions: 2, SharedAudience: true}); err != nil {
 		return err
 	}
 	if _, err := s.Protect(ctx, prefix); err != nil {

@@ -91,7 +91,7 @@ func startWatched(t *testing.T) *house {
 		c.Node(i).Setenv("GOGC", "off")
 		return h.taps.front(string(c.NodeID(i))+" API", strings.TrimPrefix(c.Endpoint(i), "https://"), listens)
 	}
-	options := cluster.Options{Dir: h.dir, Bin: buildWithKeyLog(t), Front: h.taps.front, Configure: watch}
+	options := cluster.Options{Dir: h.dir, Bin: buildWithKeyLog(t), Front: h.taps.front, Configure: watch, SharedAudience: true}
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	h.Cluster = must[*cluster.Cluster](t)(cluster.Start(ctx, options))

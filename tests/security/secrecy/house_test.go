@@ -90,7 +90,7 @@ func start(dir string) (*house, error) {
 	}
 	h.taps = newTaps([]mark{h.value, h.name})
 	var err error
-	options := cluster.Options{Dir: h.dir, Kafka: onKafka(), Front: h.taps.front, Configure: setBallast}
+	options := cluster.Options{Dir: h.dir, Kafka: onKafka(), Front: h.taps.front, Configure: setBallast, SharedAudience: true}
 	if h.Cluster, err = cluster.Start(ctx, options); err != nil {
 		h.taps.close()
 		return nil, err

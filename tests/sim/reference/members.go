@@ -17,7 +17,7 @@ func (m *Machine) configure(c *metapb.Config) bool {
 	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Holders) && !control || d.Epoch != m.config.GetEpoch()+1 || !m.namesLog(d) {
 		return false
 	}
-	if !protectsSoundly(m.config, d) {
+	if !protectsSoundly(m.config, d) || !keepsAudience(m.config, d) {
 		return false
 	}
 	old, operators, before := m.config, d.Operators, []byte(nil)

@@ -62,7 +62,7 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 		}
 	}
 	item.Id = s.Id
-	if !m.keepsModesApart(key, item) {
+	if !m.keepsModesApart(key, item) || !m.keepsClustersApart(item) {
 		return false
 	}
 	item.Revision = s.Revision

@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -62,14 +61,21 @@ func (a *author) policySetting(now *auth.Policy) (*auth.Setting, error) {
 }
 
 // A node has the digest of the reference after each change of the policy, also after wrong and replayed ones.
-func TestRandomPolicy(t *testing.T) { testRandomPolicy(t, meta.Level, 16) }
+func TestRandomPolicy(t *testing.T) { testRandomPolicy(t, core.Options{}, 16) }
+
+// A binding with the shared audience is void there.
+func TestRandomPolicyWithOwnAudience(t *testing.T) {
+	testRandomPolicy(t, core.Options{OwnAudience: true}, 14)
+}
 
 // Logouts, patterns, variables and several roles are void there.
-func TestRandomPolicyOfLevel5(t *testing.T) { testRandomPolicy(t, auth.LogoutLevel-1, 14) }
+func TestRandomPolicyOfLevel5(t *testing.T) {
+	testRandomPolicy(t, core.Options{Level: auth.LogoutLevel - 1}, 14)
+}
 
-func testRandomPolicy(t *testing.T, level uint32, outcomes int) {
+func testRandomPolicy(t *testing.T, options core.Options, outcomes int) {
 	synctest.Test(t, func(t *testing.T) {
-		c, a := core.New(t, core.Options{Level: level}), &author{Rand: rand.New(rand.NewPCG(1, 0))}
+		c, a := core.New(t, options), &author{Rand: rand.New(rand.NewPCG(1, 0))}
 		node := c.Nodes[0]
 		var sent []*metapb.Record
 		digests := map[int64][32]byte{}

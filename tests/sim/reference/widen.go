@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -51,6 +52,9 @@ func (m *Machine) takesAway(from, to *metapb.Binding) bool {
 			return true
 		}
 	}
+	if m.config.Level >= 9 && loses(strangersEvents(from), strangersEvents(to)) {
+		return true
+	}
 	had, has := m.timesOf(from), m.timesOf(to)
 	for i := range had {
 		if has[i] < had[i] {
@@ -63,6 +67,20 @@ func (m *Machine) takesAway(from, to *metapb.Binding) bool {
 		!slices.EqualFunc(from.Variables, to.Variables, sameVariable) ||
 		loses(from.Audiences, to.Audiences) ||
 		loses(from.RoleIds, to.RoleIds)
+}
+
+// strangersEvents returns the events that a binding admits only because it names them.
+func strangersEvents(b *metapb.Binding) (events []string) {
+	insiders := strings.Fields(`push create delete release merge_group schedule workflow_dispatch repository_dispatch
+		registry_package page_build branch_protection_rule label milestone public`)
+	for _, c := range b.Conditions {
+		for _, value := range c.Values {
+			if strings.TrimPrefix(c.Claim, "/") == "event_name" && !strings.Contains(value, "*") && !slices.Contains(insiders, value) {
+				events = append(events, value)
+			}
+		}
+	}
+	return events
 }
 
 // timesOf returns the seconds until a pass's first and hard expiry, and the greatest age of a JWT.

@@ -27,6 +27,8 @@ func (a *author) changeField(b *dsv.Binding) {
 		func() { b.Claims["sub"] = values },
 		func() { b.Claims["team"] = values },
 		func() { delete(b.Claims, "team") },
+		func() { b.Claims["event_name"] = pick(a, []string{"push"}, []string{"issues"}, []string{"issue*"}) },
+		func() { delete(b.Claims, "event_name") },
 		func() { b.NameClaim = pick(a, "", "sub", "name") },
 		func() { b.Variables = pick(a, nil, nil, map[string]string{"team": "team"}) },
 		func() { b.TTLSeconds = pick[int64](a, 60, 120) },
@@ -50,7 +52,7 @@ func plantFields(s *auth.Setting) {
 }
 
 func TestRandomUpdatesOfABinding(t *testing.T) {
-	for _, level := range []uint32{auth.RenewalLevel - 1, auth.RenewalLevel} {
+	for _, level := range []uint32{auth.RenewalLevel - 1, auth.RenewalLevel, auth.EventLevel} {
 		t.Run(fmt.Sprint(level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { updateBindingAtRandom(t, level) })
 		})

@@ -3,6 +3,7 @@ package accesscmd
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,9 +42,18 @@ func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefi
 	if err != nil {
 		return err
 	}
-	warnOfChange(a, file.KeptItems(current), file.Items...)
+	scope, err := c.SettingScope(ctx)
+	if err != nil {
+		return err
+	}
+	if err := file.SetCluster(scope.Audience()); err != nil {
+		return err
+	}
 	changes, err := policyfile.Plan(file, current)
 	if err != nil {
+		return err
+	}
+	if err := reviewChange(&q, filepath.Base(name), current, file.KeptItems(current), file.Items...); err != nil {
 		return err
 	}
 	if others := file.UngovernedPrefixes(current); len(others) > 0 {

@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/policyfile"
@@ -29,13 +28,15 @@ For Vault's clients, NAME is the "role" of a login.
 A binding must say who the caller is. One with only an audience or a branch would
 admit every user of the issuer, and is refused.
 
+A GitHub job whose event strangers can trigger, such as pull_request_target, gets
+in only if the binding names that event with --claim event_name=EVENT.
+
 --var fills a segment such as apps/{namespace} in the rules of this binding's roles
 with a claim of the JWT. So one role gives each namespace its own secrets.
 
 A login ends after --ttl. With --max-ttl or --period, Vault's clients can renew it
 and keep the same token. A renewal does not ask the issuer.`,
-	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main \
-      --claim event_name=push
+	example: `  dsvctl binding create github/deploy --role shop --repository acme/shop --branch main
   dsvctl binding create gitlab/deploy --role shop --project acme/shop --branch main \
       --claim ref_protected=true
   dsvctl binding create kubernetes/web --role shop --service-account shop/web
@@ -83,7 +84,7 @@ func newBindingFlags(f *pflag.FlagSet) policyfile.Spec {
 	values(&s.Group, "group", "an entry of the JWT's groups claim")
 	f.StringArrayVar(&flags.claims, "claim", nil, "any other claim, as NAME=VALUE or /JSON/POINTER=VALUE")
 	values(&s.Audience, "audience", "the JWT's aud claim; "+
-		"for single sign-on, the client ID; "+dsv.EndToEndAudience+" for an end-to-end issuer (default "+client.DefaultAudience+")")
+		"for single sign-on, the client ID; "+dsv.EndToEndAudience+" for an end-to-end issuer (default: the cluster's)")
 	f.StringVar(&s.NameClaim, "name-claim", "", "claim that names the caller (default sub, or email with --email)")
 	f.DurationVar(&s.TTL, "ttl", auth.DefaultTTL, "how long a login lasts; 24h at most")
 	f.DurationVar(&s.MaxTTL, "max-ttl", 0, "let renewals extend a login, up to this long after it began")

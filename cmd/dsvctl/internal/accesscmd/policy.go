@@ -69,9 +69,7 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cmdutil.Args(1, 1)
 	spec := n.flags(cmd.Flags())
 	var q prompt.Question
-	if n.name == auth.RoleType && cmd.Name() == "update" {
-		q.Register(a, cmd)
-	}
+	q.Register(a, cmd)
 	return signing.Command(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
 			return cmdutil.Usage("--url is empty: give the iss claim of the issuer's JWTs") // The default may be a public issuer.
@@ -102,12 +100,23 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 		if n.name == auth.BindingType && others == nil {
 			others, _ = signing.PolicyItems(cmd.Context(), a) // Creating a binding must work without a token that can list roles.
 		}
+		if n.name == auth.BindingType {
+			scope, err := c.SettingScope(cmd.Context())
+			if err != nil {
+				return err
+			}
+			if item, err = item.InCluster(scope.Audience()); err != nil {
+				return err
+			}
+		}
 		item = policyfile.IssuersIn(others).Complete(item)
 		change, err := policyfile.Put(item, last)
 		if err != nil {
 			return err
 		}
-		warnOfChange(a, others, item)
+		if err := reviewChange(&q, item.Path, others, others, item); err != nil {
+			return err
+		}
 		if err := confirmLostRules(&q, change); err != nil {
 			return err
 		}
@@ -211,15 +220,23 @@ func (n policyKind) show(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{Use: "show " + n.arg, Short: "Show " + n.one, Args: cmdutil.Args(1, 1), RunE: run}
 }
 
-// warnOfChange is warnOfItem for the wanted items, and for the cluster's other bindings whose roles they change.
-func warnOfChange(a *cmdutil.App, current []policyfile.Item, wanted ...policyfile.Item) {
-	after := policyfile.Merge(current, wanted)
+// reviewChange warns of what a change adds that may not work as it appears to, also in the bindings whose roles it changes.
+// If that grants more than it seems to, it asks for name. kept are those of the current items that are not deleted.
+func reviewChange(q *prompt.Question, name string, current, kept []policyfile.Item, wanted ...policyfile.Item) error {
+	after := policyfile.Merge(kept, wanted)
 	for _, item := range wanted {
-		warnOfItem(a, item, after)
+		for _, warning := range item.Warnings {
+			q.App.Note("warning: %v: %s", item.Ref, warning)
+		}
 	}
-	for _, warning := range policyfile.SideEffects(current, wanted) {
-		a.Note("warning: %s", warning)
+	leaks := policyfile.Check(policyfile.Leaks).Added(current, after, wanted)
+	for _, warning := range append(policyfile.Check(policyfile.RuleWarnings).Added(current, after, wanted), leaks...) {
+		q.App.Note("warning: %s", warning)
 	}
+	if len(leaks) == 0 {
+		return nil
+	}
+	return q.Ask(name, "this change grants more than it seems to, as shown above. Correct it, or confirm that it is meant")
 }
 
 // warnOfItem warns where an item may not work as it appears to. others has its roles, as far as they are known.
@@ -231,7 +248,7 @@ func warnOfItem(a *cmdutil.App, item policyfile.Item, others []policyfile.Item) 
 	for _, role := range item.DeletedRoles {
 		a.Note("warning: the %v has lost its role %s, which was deleted: update it", item.Ref, role)
 	}
-	for _, warning := range slices.Concat(item.Warnings, policyfile.RuleWarnings(item, others)) {
+	for _, warning := range slices.Concat(item.Warnings, policyfile.RuleWarnings(item, others), policyfile.Leaks(item, others)) {
 		a.Note("warning: %v: %s", item.Ref, warning)
 	}
 }

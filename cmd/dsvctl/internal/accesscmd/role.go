@@ -35,6 +35,9 @@ A preset stands for several rights:
   writer   also create, update, delete and undelete: to change, and to undo
   owner    also destroy, import and audit
 
+A role that grants more than it seems to, as with an exception that another rule
+undoes, needs a confirmation or --yes.
+
 Give the role to a token with dsvctl token create, and to logins with
 dsvctl binding create.`,
 	example: `  dsvctl role create shop-dev --rule shop/dev=writer --rule shop/prod:CA=read

@@ -35,7 +35,7 @@ func loadContext(a *App, file Options) Options {
 	if c := s.Context; c.Name != "" { // The other keys of config.yaml belong to another cluster.
 		file = Options{
 			Addr: c.Addr, CA: c.CA, TokenFile: c.TokenFile, Namespace: c.Namespace,
-			Output: file.Output, Timeout: file.Timeout, Login: loginOptions{Provider: file.Login.Provider},
+			Output: file.Output, Timeout: file.Timeout, Login: loginOptions{Audience: c.Audience, Provider: file.Login.Provider},
 		}
 	}
 	return file

@@ -30,12 +30,15 @@ func loadLogin(a *App, file loginOptions) {
 	s := &a.Settings
 	s.Fingerprint = cmp.Or(a.Getenv("DSV_FINGERPRINT"), s.Context.Fingerprint)
 	if s.Fingerprint != "" { // The binding and the audience of config.yaml are those of the ordinary mode.
-		file = loginOptions{Audience: dsv.EndToEndAudience, Provider: file.Provider}
+		file = loginOptions{Provider: file.Provider}
 	}
 	s.Login = loginOptions{
 		Binding:  cmp.Or(a.Getenv("DSV_BINDING"), file.Binding),
 		Audience: cmp.Or(a.Getenv("DSV_AUDIENCE"), file.Audience),
 		Provider: file.Provider,
+	}
+	if s.Fingerprint != "" {
+		s.Login.Audience = dsv.EndToEndAudienceFor(s.Login.Audience)
 	}
 	if s.HasToken() {
 		return
@@ -76,8 +79,11 @@ func (s *Settings) hasShortLivedToken() bool {
 
 // DefaultClientID returns the ID that the mode's application has at a provider, unless another is named.
 func (s *Settings) DefaultClientID() string {
-	if s.Fingerprint != "" {
+	switch {
+	case s.Fingerprint != "":
 		return dsv.EndToEndAudience
+	case dsv.IsClusterAudience(s.Login.Audience):
+		return s.Login.Audience
 	}
 	return client.DefaultAudience
 }

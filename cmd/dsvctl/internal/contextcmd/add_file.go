@@ -50,7 +50,7 @@ func (d *contextAdder) addFromFile(ctx context.Context, list []string) error {
 	if err != nil {
 		return err
 	}
-	c, err := contextOfFlags(d.app, contexts.Context{Addr: e.Addr, Fingerprint: e.Fingerprint}, d.mode)
+	c, err := contextOfFlags(d.app, contexts.Context{Addr: e.Addr, Audience: e.Audience, Fingerprint: e.Fingerprint}, d.mode)
 	if err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func (d *contextAdder) addFromFile(ctx context.Context, list []string) error {
 }
 
 func (d *contextAdder) readExport(ctx context.Context, list []string) (e contexts.Export, _ error) {
-	if d.update || len(d.app.Flags.Addr) > 0 || d.app.Flags.CA != "" || d.mode.fingerprint != "" {
-		return e, cmdutil.Usage("a context file cannot be combined with other settings: leave out --update, --addr, --ca and --fingerprint")
+	if d.update || len(d.app.Flags.Addr) > 0 || d.app.Flags.CA != "" || d.mode.audience != "" || d.mode.fingerprint != "" {
+		return e, cmdutil.Usage("a context file cannot be combined with other settings: leave out --update, --addr, --ca, --audience and --fingerprint")
 	}
 	name := list[len(list)-1]
 	in := secretio.InputOptions{AllowEmpty: true} // The parser gives a better error for an empty file.

@@ -38,9 +38,10 @@ func contextAdd(a *cmdutil.App) *cobra.Command {
 	d := &contextAdder{app: a}
 	cmd := &cobra.Command{
 		Use: "add NAME --addr URL,… | [NAME] FILE", Short: "Save a cluster under a name", Args: cmdutil.Args(1, 2),
-		Long: `Save --addr, --ca, --token-file, --admin-token-file and --namespace under a name.
-Variables are not saved, and files are not copied. Without a token file, use
-dsvctl login. The context becomes current if no other cluster is configured.
+		Long: `Save --addr, --ca, --audience, --token-file, --admin-token-file and --namespace
+under a name. Variables are not saved, and files are not copied. Without a token
+file, use dsvctl login. The context becomes current if no other cluster is
+configured.
 
 With a FILE from dsvctl context export, show what the file asks you to trust,
 and save it as a new context. A file never changes a context that exists.
@@ -75,14 +76,16 @@ second, ordinary one from --gateway-token-file.`,
 	}
 	d.question.Register(a, cmd)
 	cmd.Flags().BoolVar(&d.update, "update", false, "change the given settings of a context that exists")
+	cmd.Flags().StringVar(&d.mode.audience, "audience", "", "the cluster's audience for logins, which dsvctl init prints (DSV_AUDIENCE)")
 	cmd.Flags().StringVar(&d.mode.fingerprint, "fingerprint", "", "the cluster's fingerprint, which turns end-to-end mode on (DSV_FINGERPRINT)")
 	cmd.Flags().StringVar(&d.mode.gatewayTokenFile, "gateway-token-file", "", "in end-to-end mode, file with a second, ordinary token (DSV_GATEWAY_TOKEN_FILE)")
 	signing.AdminFlag(a, cmd)
 	return cmd
 }
 
-// modeFlags are the flags of context add that set up end-to-end mode.
+// modeFlags are the flags of context add that set up logins and end-to-end mode.
 type modeFlags struct {
+	audience         string
 	fingerprint      string
 	gatewayTokenFile string
 }
@@ -107,10 +110,14 @@ func contextOfFlags(a *cmdutil.App, c contexts.Context, mode modeFlags) (context
 	c.TokenFile = cmp.Or(a.Flags.TokenFile, c.TokenFile)
 	c.AdminTokenFile = cmp.Or(a.AdminFile, c.AdminTokenFile)
 	c.Namespace = cmp.Or(a.Flags.Namespace, c.Namespace)
+	c.Audience = cmp.Or(mode.audience, c.Audience)
 	c.Fingerprint = cmp.Or(mode.fingerprint, c.Fingerprint)
 	c.GatewayTokenFile = cmp.Or(mode.gatewayTokenFile, c.GatewayTokenFile)
 	if c.GatewayTokenFile != "" && c.Fingerprint == "" {
 		return c, cmdutil.Usage("--gateway-token-file is for end-to-end mode: give --fingerprint too")
+	}
+	if err := contexts.CheckAudience(c.Audience); err != nil {
+		return c, err
 	}
 	if strings.Contains(c.Namespace, ",") {
 		return c, cmdutil.Usage("a context can have only one namespace: to use several in a project, run dsvctl setup")

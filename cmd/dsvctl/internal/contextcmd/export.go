@@ -29,15 +29,15 @@ func contextExport(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: cmdutil.Args(0, 1),
 		ValidArgsFunction: complete.Contexts(a),
-		Long: `Print the addresses, the CA and the fingerprint of a context, and the provider of
-your last login there. The result has no credential, path or command. A colleague
-reads it with dsvctl context add FILE. Without NAME, take the context in use.`,
+		Long: `Print the addresses, the CA, the audience and the fingerprint of a context, and the
+provider of your last login there. The result has no credential, path or command. A
+colleague reads it with dsvctl context add FILE. Without NAME, take the context in use.`,
 		Example: `  dsvctl context export prod >prod.yaml
-  dsvctl context export prod --provider https://login.example.com --client-id dsv >prod.yaml`,
+  dsvctl context export prod --provider https://login.example.com >prod.yaml`,
 		RunE: func(_ *cobra.Command, list []string) error { return x.run(list) },
 	}
 	cmd.Flags().StringVar(&x.provider.URL, "provider", "", "URL of the OpenID provider at which colleagues log in")
-	cmd.Flags().StringVar(&x.provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default dsv)")
+	cmd.Flags().StringVar(&x.provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default: the cluster's audience)")
 	cmd.Flags().StringVar(&x.provider.CAFile, "provider-ca", "", "file with the CA of the provider, PEM")
 	return cmd
 }
@@ -51,7 +51,7 @@ func (x *contextExporter) run(list []string) error {
 	if err != nil {
 		return err
 	}
-	e := contexts.Export{Name: c.Name, Addr: lists.Map(c.Addr, strings.TrimSpace), Fingerprint: c.Fingerprint, CA: ca}
+	e := contexts.Export{Name: c.Name, Addr: lists.Map(c.Addr, strings.TrimSpace), Audience: c.Audience, Fingerprint: c.Fingerprint, CA: ca}
 	if e.Login, err = x.login(); err != nil {
 		return err
 	}
@@ -91,6 +91,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 // login returns the provider that dsvctl login would ask, or nil. The binding stays out, since it picks one user's roles.
 func (x *contextExporter) login() (*contexts.Login, error) {
 	x.app.Settings.Fingerprint = x.app.Settings.Context.Fingerprint // The context may be another than the one in use.
+	x.app.Settings.Login.Audience = x.app.Settings.Context.Audience
 	p := logincmd.ChooseProvider(x.app, x.provider)
 	switch {
 	case p.URL == "" && (x.provider.ClientID != "" || x.provider.CAFile != ""):
@@ -112,6 +113,9 @@ func describeExport(e contexts.Export) []byte {
 			output.Row(w, "address", addr)
 		}
 		certificateRows(w, "CA", e.CA)
+		if e.Audience != "" {
+			output.Row(w, "audience", e.Audience)
+		}
 		if e.Fingerprint != "" {
 			output.Row(w, "fingerprint", e.Fingerprint+" (end-to-end)")
 		}

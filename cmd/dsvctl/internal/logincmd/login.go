@@ -59,12 +59,13 @@ by itself, with the first of these:
   /var/run/secrets/dsv/token   a pod's projected service account token
   SPIFFE_ENDPOINT_SOCKET       a JWT-SVID from the Workload API
 
-DSV_BINDING names the binding, and DSV_AUDIENCE the audience (default dsv).
+DSV_BINDING names the binding. DSV_AUDIENCE or the context names the cluster's
+audience, which dsvctl init prints (default dsv). No node is asked for it.
 
 With a fingerprint, the login goes through an end-to-end issuer, and no node sees
 the JWT's signature or the token. Audience and client ID are then dsv-e2e by default,
 and a pod's token is /var/run/secrets/dsv-e2e/token.`,
-		Example: `  dsvctl login --provider https://login.example.com --client-id dsv
+		Example: `  dsvctl login --provider https://login.example.com
   dsvctl login --device
   dsvctl login github/deploy --explain`,
 		ValidArgsFunction: complete.Argument(a, complete.ItemNames(auth.BindingType)),
@@ -77,7 +78,7 @@ and a pod's token is /var/run/secrets/dsv-e2e/token.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&l.method.Provider.URL, "provider", "", "URL of your OpenID provider")
-	f.StringVar(&l.method.Provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default dsv)")
+	f.StringVar(&l.method.Provider.ClientID, "client-id", "", "ID of DSV's application at the provider (default: the cluster's audience)")
 	f.StringSliceVar(&l.method.Provider.Scopes, "scope", nil,
 		"scopes besides openid (default: email, profile, groups and offline_access, as far as offered)")
 	f.StringVar(&l.method.Provider.CAFile, "provider-ca", "", "file with the CA of the provider, PEM")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // maxLogin bounds the body of a login, in bytes.
@@ -123,6 +124,8 @@ func jwtRefusal(reason dsv.Fault, role string) (dsv.Kind, string) {
 		text = fmt.Sprintf("role %.64q could not be found", role)
 	case code == dsv.ReasonClaim && reason.Name == "sub":
 		text = "error validating token: invalid subject (sub) claim"
+	case code == dsv.ReasonClaim && reason.Name == auth.EventClaim: // Vault would admit some of these jobs, so its words alone would mislead.
+		text = fmt.Sprintf("error validating claims: claim %q does not match any associated bound claim values: %s", reason.Name, reason.Detail)
 	case code == dsv.ReasonClaim:
 		text = fmt.Sprintf("error validating claims: claim %q does not match any associated bound claim values", reason.Name)
 	case code == dsv.ReasonClaimMissing:
