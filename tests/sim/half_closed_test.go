@@ -137,7 +137,7 @@ func TestARefusedCloseLeavesNothing(t *testing.T) {
 		w.put(0, simPath("K1"), "v")
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()
-		w.must(logadmin.Upgrade(context.Background(), tool, key))
+		w.must(logadmin.Upgrade(context.Background(), tool, key, func(uint32) error { return nil }))
 	})
 }
 

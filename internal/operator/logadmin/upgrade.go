@@ -17,17 +17,25 @@ import (
 )
 
 // Upgrade lets the nodes write records of all levels that this version of DSV understands. It refuses
-// while a node does not understand them, or does not answer.
-func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey) error {
+// while a node does not understand them, or does not answer. Before it changes anything, it calls confirm with the
+// active level, and stops at an error.
+func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, confirm func(level uint32) error) error {
 	l, err := configlog.Open(ctx, d, "dsvctl log upgrade", key)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
-	if next := l.Found.Config; next.Level < meta.Level {
+	next := l.Found.Config
+	isDue := next.Level < meta.Level
+	if isDue {
 		if err := checkLevels(ctx, d, key, next.Members); err != nil {
 			return err
 		}
+	}
+	if err := confirm(next.Level); err != nil {
+		return err
+	}
+	if isDue {
 		next.Level, next.Software = meta.Level, version.Software()
 		err = l.Activate(ctx, next, key)
 	} else { // an earlier run may have come so far

@@ -41,7 +41,7 @@ func TestNoUpgradeOnTheAttackersLog(t *testing.T) {
 	auth.SignAs(auth.Operator, setuptest.Signer(own), fork.ID(), claim)
 	setuptest.Must(t, logio.AppendSetting(ctx, log.Log, claim))
 	out := new(strings.Builder)
-	if err := Upgrade(ctx, setuptest.View(t, l, out), key); err == nil {
+	if err := Upgrade(ctx, setuptest.View(t, l, out), key, func(uint32) error { return nil }); err == nil {
 		t.Errorf("it succeeds:\n%s", out)
 	}
 }

@@ -55,17 +55,24 @@ understands. Run this command once all nodes run the new version. You cannot
 downgrade afterwards: older versions can no longer read the log.
 
 The command refuses while a node is too old or does not answer, and names that
-node.
+node. Before level 9, it also stops and lists the secrets and bindings that this
+level refuses, unless you give --yes. For that it uses the directory's first
+token, or else yours, which needs the rights observe and list on all namespaces.
 
 With --kafka, it also enables the formats of the brokers' version of Kafka. You
 then cannot go back to an older package dsv-kafka either.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(0, 0),
 	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
-		if err := upgrading.Ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir); err != nil {
-			return err
+		confirm := func(level uint32) error {
+			if level < refusalsLevel && !upgrading.IsWaived() {
+				if err := checkRefusals(ctx, a, r); err != nil {
+					return err
+				}
+			}
+			return upgrading.Ask(r.Dir, "after this, the cluster of %s cannot go back to an older release", r.Dir)
 		}
-		if err := logadmin.Upgrade(ctx, r, key); err != nil || !kafkaToo {
+		if err := logadmin.Upgrade(ctx, r, key, confirm); err != nil || !kafkaToo {
 			return err
 		}
 		return r.OwnKafka(a.Steps()).Upgrade(ctx)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/transfer"
@@ -27,7 +28,7 @@ func (o *protectOptions) checkRotationRecords(ctx context.Context, r *setup.Dire
 	defer cancel()
 	var records []dsv.Path
 	var missing dsv.Protected
-	err := queryClusterOf(ctx, o.app, r, func(c *client.Client) (err error) {
+	err := clusterdir.Query(ctx, o.app, r, func(c *client.Client) (err error) {
 		records, missing, err = o.unprotectedRotationRecords(ctx, c, added)
 		if len(records) > 0 { // Another token might see fewer.
 			return nil
