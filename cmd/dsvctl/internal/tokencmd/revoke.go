@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
 	"github.com/dsvault/dsv/internal/auth"
@@ -27,7 +28,7 @@ exit code is 6 if only one node confirms.
 
 Revoke an end-to-end token from an end-to-end context. The nodes then sign their
 confirmations, and the exit code is 6 unless the remaining nodes are too few to
-serve a read.
+serve a read. Give the id there: nodes cannot prove a name, so that ends with 6.
 
 A name must be unique. Looking it up needs a token with the observe right. With
 that right, the command also names what a revoked admin has granted.
@@ -60,11 +61,15 @@ anybody by its text in --file.`,
 			if s.GetAuthor() == id {
 				a.Note("you have revoked the admin token that you were using. If you have no other, see dsvctl token create --help")
 			}
-			if id != list[0] && a.Settings.BeforeGateway != nil {
-				a.Note("note: the nodes cannot prove that %s is the id of %s: compare it with the id that token create printed", id, list[0])
-			}
 			noteGrantsOf(cmd.Context(), a, id)
-			return printRevoked(a, id)
+			if err := printRevoked(a, id); err != nil {
+				return err
+			}
+			if id != list[0] && a.Settings.BeforeGateway != nil { // A compromised gateway may have named another token.
+				a.Note("the nodes cannot prove that %s is the id of %s: run this again with the id that token create printed", id, list[0])
+				return exit.Error(exit.Degraded)
+			}
+			return nil
 		})
 	cmd.Flags().StringVar(&file, "file", "", "file with the text of a child token or a login")
 	return q.Register(a, cmd)
