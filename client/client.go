@@ -68,6 +68,9 @@ type Config struct {
 	// Lagging, if set, is called for each answer, also "not found", that comes from a node which is behind the log. It
 	// gets how old a local read may be there, and may be called concurrently.
 	Lagging func(time.Duration)
+	// BeforeNamespace, if set, is called before each call about a namespace or a secret in it, and may be called
+	// concurrently. If it returns an error, nothing is sent.
+	BeforeNamespace func(dsv.Namespace) error
 	// BeforeValue, if set, is called before a value for a namespace is sent to a node, except in end-to-end mode. If it
 	// returns an error, nothing is sent.
 	BeforeValue func(context.Context, *Client, dsv.Namespace) error

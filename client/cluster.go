@@ -25,7 +25,9 @@ func (c *Client) Shards(ctx context.Context, p dsv.Path) (s dsv.Shards, err erro
 // Operation returns the outcome of an operation. Nodes keep it for 24 hours by the log's clock. After that, the error
 // is KindGone with CodeForgotten.
 func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err error) {
-	a, err := c.fetch(ctx, newReadCall("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String()), &o)
+	q := newReadCall("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String())
+	q.isOtherName = true
+	a, err := c.fetch(ctx, q, &o)
 	o.Position = a.position
 	return o, err
 }
@@ -42,16 +44,19 @@ func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err 
 // An end-to-end client sends the change to the members directly, and identifies those that confirm it by their keys. It
 // cannot create a token that way, because that change cannot be sent twice: the error is [ErrNeedsGateway].
 func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {
+	q := &call{op: s.Type, name: s.ID, isOtherName: true, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}
 	if c.EndToEnd() {
-		return atHolders(ctx, c, s.Type, s.ID, func(ctx context.Context, h Holders) (dsv.SettingApplied, error) {
+		q.atHolders = func(ctx context.Context, h Holders) (err error) {
 			extended, ok := h.(extendedHolders)
 			if !ok {
-				return dsv.SettingApplied{}, ErrNeedsGateway
+				return ErrNeedsGateway
 			}
-			return extended.PutSetting(ctx, s)
-		})
+			done, err = extended.PutSetting(ctx, s)
+			return err
+		}
+		_, err = c.do(ctx, q)
+		return done, err
 	}
-	q := &call{op: s.Type, name: s.ID, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}
 	q.setJSONBody(s)
 	_, err = c.fetch(ctx, q, &done)
 	return done, err

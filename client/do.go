@@ -29,6 +29,7 @@ type call struct {
 
 	op          string // such as "create", for errors
 	name        string // namespace:key or another name, for errors
+	isOtherName bool   // name is that of neither a namespace nor a secret
 	method      string
 	url         string // path and query
 	header      http.Header
@@ -56,6 +57,16 @@ type call struct {
 
 // isIdempotent reports whether q is safe to send again even if an earlier try has taken effect.
 func (q *call) isIdempotent() bool { return q.read || q.header["Idempotency-Key"] != nil }
+
+// namespace returns the namespace that q is about, or the zero Namespace.
+func (q *call) namespace() dsv.Namespace {
+	if q.name == "" || q.isOtherName {
+		return namespaceIn(q.url)
+	}
+	name, _, _ := strings.Cut(q.name, ":")
+	ns, _ := dsv.ParseNamespace(name) // The tree of all namespaces gives the zero Namespace.
+	return ns
+}
 
 // newReadCall returns a call that changes nothing, and so can always be retried. A POST may still start work at a node,
 // so the caller has to set mayOverlap for it.

@@ -31,6 +31,14 @@ func (c Confirmation) Warning() string {
 		"The nodes confirm the new fingerprint %s", gone, c.Spare, c.Fingerprint)
 }
 
+// checkBeforeNamespace calls Config.BeforeNamespace if q is about a namespace.
+func (c *Client) checkBeforeNamespace(q *call) error {
+	if c.cfg.BeforeNamespace == nil || q.namespace().IsZero() {
+		return nil
+	}
+	return c.cfg.BeforeNamespace(q.namespace())
+}
+
 // checkBeforeValue calls Config.BeforeValue if q would send a value to a gateway.
 func (c *Client) checkBeforeValue(ctx context.Context, q *call) error {
 	if c.cfg.BeforeValue == nil || c.EndToEnd() || q.valueNS.IsZero() {

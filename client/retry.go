@@ -32,6 +32,9 @@ const (
 func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout+q.extraTime)
 	defer cancel()
+	if err := c.checkBeforeNamespace(q); err != nil {
+		return nil, err
+	}
 	if err := c.checkBeforeValue(ctx, q); err != nil {
 		return nil, err
 	}

@@ -136,6 +136,11 @@ func (s Settings) Stacks() Environments {
 	return append(Environments{{Namespaces: s.Namespaces}}, s.Environments...)
 }
 
+// StacksWith returns those of the Stacks that have a layer.
+func (s Settings) StacksWith(layer string) Environments {
+	return slices.DeleteFunc(slices.Clone(s.Stacks()), func(e Environment) bool { return !slices.Contains(e.Namespaces, layer) })
+}
+
 // Environment returns the environment of a name, or the default for "". Its error lists the known names.
 func (f File) Environment(name string) (Environment, error) {
 	stacks := f.Stacks()

@@ -16,6 +16,7 @@ import (
 // Options say where and when references are looked up.
 type Options struct {
 	Namespace   func() (dsv.Namespace, error) // for references that name none; it is called only if there is one
+	Check       func(dsv.Namespace) error     // if set, it may refuse a namespace that a reference names
 	Fallbacks   []dsv.Namespace               // for keys that the namespace lacks; later ones win
 	At          time.Time                     // zero for now
 	Consistency dsv.Consistency
@@ -55,6 +56,14 @@ type Scope struct {
 // NewScope returns the scope of a template with these references.
 func NewScope(name string, refs []dotenv.Ref, o Options) (s Scope, err error) {
 	s = Scope{Options: o, Name: name, known: map[string]dsv.Secret{}}
+	for _, r := range refs {
+		if o.Check == nil || r.NS.IsZero() {
+			continue
+		}
+		if err := o.Check(r.NS); err != nil {
+			return s, err
+		}
+	}
 	if slices.ContainsFunc(refs, func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
 		s.NS, err = o.Namespace()
 	}

@@ -55,7 +55,6 @@ Without --behind, it is 6 if the audit log has a gap in the time of the answer.`
 		if err != nil {
 			return err
 		}
-		a.NoteOtherCluster(f.Namespace)
 		if behind.enabled {
 			return behind.run(cmd, a, c, f)
 		}

@@ -84,38 +84,29 @@ func (a *App) NoteLowerLayers() {
 	}
 }
 
-// NoteOtherCluster warns if the project has ns only in another cluster than the one to which it sends this command.
-func (a *App) NoteOtherCluster(ns string) {
-	s := &a.Settings
-	if a.Flags.context != "" || s.Context.Name == "" || len(s.UsersOf(ns)) > 0 {
-		return
-	}
-	for _, e := range s.Environments() {
-		if slices.Contains(e.Namespaces, ns) {
-			a.noteOnce("WARNING: %s belongs to the environment %s, which is in another cluster: give -e %[2]s to use that cluster", ns, e.Name)
-			return
-		}
-	}
-}
-
-// AnnounceChange says what a change in a namespace means for the environments of the project: that several share it,
-// or that it is of another cluster. Every command that writes calls it before it asks, writes or ends a dry run.
+// AnnounceChange says if several environments of the project share a namespace. Every command that writes calls it before
+// it asks, writes or ends a dry run.
 func (a *App) AnnounceChange(ns string) {
-	a.NoteOtherCluster(ns)
 	if users := a.Settings.UsersOf(ns); len(users) > 1 {
 		a.noteOnce("note: %s is shared by the environments %s", ns, strings.Join(users, ", "))
 	}
 }
 
-// AnnounceTreeChange is AnnounceChange for all layers in and below a namespace. The tree "" has them all.
-func (a *App) AnnounceTreeChange(tree string) {
+// AnnounceTreeChange is AnnounceChange for all layers in and below a namespace. The tree "" has them all. It refuses a
+// tree with a layer in another cluster, which the change would seem to cover and yet not reach.
+func (a *App) AnnounceTreeChange(tree string) error {
 	for _, e := range a.Settings.Environments() {
 		for _, layer := range e.Namespaces {
-			if tree == "" || strings.HasPrefix(layer+"/", tree+"/") {
-				a.AnnounceChange(layer)
+			if tree != "" && !dsv.LiesUnder(layer, tree) {
+				continue
 			}
+			if err := a.checkCluster(layer); err != nil {
+				return err
+			}
+			a.AnnounceChange(layer)
 		}
 	}
+	return nil
 }
 
 func (a *App) noteOnce(format string, list ...any) {

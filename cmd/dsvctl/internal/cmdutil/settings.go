@@ -180,6 +180,7 @@ func (a *App) Client() (*client.Client, error) {
 	memory := ProtectionMemory(a)
 	cfg.Login = s.AutoLogin
 	cfg.Confirmed = memory.Confirmed
+	cfg.BeforeNamespace = a.CheckCluster
 	cfg.BeforeValue = memory.BeforeValue
 	cfg.Lagging = a.warnOfLag
 	a.WarnIfReadable(s.TokenFile)

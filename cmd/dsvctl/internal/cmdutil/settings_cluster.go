@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/cli/project"
 	"github.com/dsvault/dsv/internal/contexts"
 )
@@ -107,14 +109,56 @@ func (p *projectSettings) SharesCluster(e project.Environment) bool {
 	return p.usesContextOf(e) || p.saved.Contexts[p.savedContextOf(e)].Addr.Overlaps(p.addr)
 }
 
+// CheckCluster refuses a namespace that the project has only in another cluster than the command's, unless a flag has
+// chosen the cluster. A variable does not count, since it outlasts the command that it was set for. The command's
+// client calls this for each request.
+func (a *App) CheckCluster(ns dsv.Namespace) error { return a.checkCluster(ns.String()) }
+
+func (a *App) checkCluster(ns string) error {
+	s := &a.Settings
+	if a.Flags.context != "" || len(a.Flags.Addr) > 0 || len(s.Environments()) == 0 {
+		return nil
+	}
+	owners := s.ownersOf(ns)
+	if len(owners) == 0 || slices.ContainsFunc(owners, s.mayBeHere) {
+		return nil
+	}
+	e := owners[0]
+	advice := "Give --context with the cluster that you mean"
+	if e.Name != "" {
+		advice = "Give -e " + e.Name + " to go there, or --context with the cluster that you mean"
+	}
+	return Usage(fmt.Sprintf("%s belongs to %s, which is not in %s. %s", ns, describeEnvironment(e), a.ClusterName(), advice))
+}
+
+// ownersOf returns the environments that have ns as a layer, or else the nearest namespace above it.
+func (p *projectSettings) ownersOf(ns string) project.Environments {
+	for ; strings.Contains(ns, "/"); ns = ns[:strings.LastIndexByte(ns, '/')] {
+		if owners := p.Project.StacksWith(ns); len(owners) > 0 {
+			return owners
+		}
+	}
+	return p.Project.StacksWith(ns)
+}
+
+// mayBeHere reports whether an environment can lie in the command's cluster. Where only an address names that cluster
+// and the user lacks the environment's context, as in CI, nothing shows that it does not.
+func (s *Settings) mayBeHere(e project.Environment) bool {
+	if own, isSaved := s.saved.Contexts[e.Context]; isSaved {
+		return own.Addr.Overlaps(slices.Concat(s.Addr, s.addr))
+	}
+	return s.SharesCluster(e) || s.Context.Name == "" && !s.hasContextOf(e)
+}
+
+func describeEnvironment(e project.Environment) string {
+	if e.Name == "" {
+		return "the project's default environment"
+	}
+	return "the environment " + e.Name
+}
+
 // refuseCluster returns the error for a command that would look for the secrets of e in the cluster of host.
 func (p *projectSettings) refuseCluster(e, host project.Environment) error {
-	describe := func(e project.Environment) string {
-		if e.Name == "" {
-			return "the project's default namespaces"
-		}
-		return "the environment " + e.Name
-	}
 	advice := "Give it a context of its own with dsvctl setup --context"
 	if own := p.savedContextOf(e); own != "" {
 		advice = "For that, give --context " + own + ", or your own name for that context"
@@ -122,7 +166,8 @@ func (p *projectSettings) refuseCluster(e, host project.Environment) error {
 	if host.Name != "" {
 		advice += "; for " + host.Name + ", give -e " + host.Name
 	}
-	return Usage(fmt.Sprintf("this command goes to the cluster of %s, and not to that of %s. %s", describe(host), describe(e), advice))
+	return Usage(fmt.Sprintf("this command goes to the cluster of %s, and not to that of %s. %s",
+		describeEnvironment(host), describeEnvironment(e), advice))
 }
 
 // checkTokenVariable refuses a token in a variable if only the choice of an environment leads away from the project's

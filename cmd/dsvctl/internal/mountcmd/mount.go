@@ -188,7 +188,9 @@ its secrets is locked, nothing is purged.
 		disable := c.Unmount
 		if !keep {
 			disable = c.DeleteMount
-			a.AnnounceTreeChange(path.String())
+			if err := a.AnnounceTreeChange(path.String()); err != nil {
+				return err
+			}
 			if err := confirmMountPurge(ctx, q, c, path, mount.Adopted); err != nil {
 				return err
 			}

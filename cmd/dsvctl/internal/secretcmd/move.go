@@ -100,7 +100,9 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		source = m.From.NS.String()
 		lookup.NoteLeftOut(ctx, a, m.Client, source, o.recursive)
 	}
-	o.announce(a, m)
+	if err := o.announce(a, m); err != nil {
+		return err
+	}
 	if err := m.Plan(ctx); err != nil {
 		return err
 	}
@@ -133,14 +135,15 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 }
 
 // announce announces the change on both sides.
-func (o *moveOptions) announce(a *cmdutil.App, m *transfer.Move) {
+func (o *moveOptions) announce(a *cmdutil.App, m *transfer.Move) error {
 	for _, ns := range []dsv.Namespace{m.From.NS, m.To.NS} {
-		if o.recursive {
-			a.AnnounceTreeChange(ns.String())
-		} else {
+		if !o.recursive {
 			a.AnnounceChange(ns.String())
+		} else if err := a.AnnounceTreeChange(ns.String()); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // noteEmptiedLayers names the layers of the project that a move empties.

@@ -75,7 +75,9 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 			change.NoDestroy = noDestroy
 		}
 		if change != (dsv.LimitsChange{}) {
-			a.AnnounceTreeChange(ns.String())
+			if err := a.AnnounceTreeChange(ns.String()); err != nil {
+				return err
+			}
 		}
 		if err := confirmTrimming(q, change, ns.String(), "each secret in and below "+ns.String()); err != nil {
 			return err

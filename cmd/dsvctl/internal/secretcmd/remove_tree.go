@@ -60,7 +60,9 @@ func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, recursiveUs
 			"with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
 			return err
 		}
-		a.AnnounceTreeChange(name)
+		if err := a.AnnounceTreeChange(name); err != nil {
+			return err
+		}
 		return onTree(name)
 	}
 }

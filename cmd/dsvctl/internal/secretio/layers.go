@@ -18,10 +18,9 @@ import (
 )
 
 // TakesLayers lets a command read through the layers of the project, or of a list with commas. The last is the command's
-// own, and the others are fallbacks. A repeated -n is no list: it overrides the one before, such as that of an alias.
+// own, and the others are fallbacks.
 func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		a.NoteOtherCluster(a.Settings.Namespace)
 		a.NoteDroppedLayers()
 		return o.UseLayers(a)
 	}
@@ -32,13 +31,11 @@ func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
 func (o *ReadOptions) TakesNamedLayers(a *cmdutil.App, cmd *cobra.Command) {
 	cmd.PreRunE = func(_ *cobra.Command, list []string) error {
 		if ns, _, isNamed := strings.Cut(cmp.Or(list...), ":"); isNamed && ns != "" {
-			a.NoteOtherCluster(ns)
 			return nil
 		}
 		if a.Settings.Layers != nil && a.Settings.Environment == "" {
 			return nil
 		}
-		a.NoteOtherCluster(a.Settings.Namespace)
 		if a.Settings.StackOf(a.Settings.Namespace).Name != "" {
 			a.NoteDroppedLayers()
 		}

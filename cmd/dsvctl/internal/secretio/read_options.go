@@ -79,6 +79,7 @@ func (o *ReadOptions) lookup(a *cmdutil.App) resolve.Options {
 // another project.
 func (o *ReadOptions) LookupFor(a *cmdutil.App, template string) resolve.Options {
 	options := o.lookup(a)
+	options.Check = a.CheckCluster
 	options.Namespace = func() (dsv.Namespace, error) {
 		if err := a.Settings.CheckTemplate(template); err != nil {
 			return dsv.Namespace{}, err

@@ -30,7 +30,9 @@ func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *clie
 		if err != nil {
 			return err
 		}
-		a.NoteOtherCluster(p.NS.String())
+		if err := a.CheckCluster(p.NS); err != nil { // Nobody should type a value in vain.
+			return err
+		}
 		return run(cmd, c, p)
 	})
 }

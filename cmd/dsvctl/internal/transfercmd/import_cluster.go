@@ -59,7 +59,9 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 		DryRun:      o.dryRun,
 		Note:        a.Note,
 	}
-	a.AnnounceTreeChange(s.To)
+	if err := a.AnnounceTreeChange(s.To); err != nil {
+		return err
+	}
 	if err := confirmPruning(ctx, o.question, s, name); err != nil {
 		return err
 	}

@@ -17,7 +17,9 @@ import (
 
 // importHistory checks all names, then imports them, and then compares both sides.
 func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *client.Client, in *transfer.Importer, from string) error {
-	a.AnnounceTreeChange(in.Namespace)
+	if err := a.AnnounceTreeChange(in.Namespace); err != nil {
+		return err
+	}
 	var source migrate.Source
 	switch path, isVault := strings.CutPrefix(from, "vault:"); {
 	case migrate.IsLegacy(from):
