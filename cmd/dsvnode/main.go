@@ -55,11 +55,6 @@ func newRoot(h hangups) *cobra.Command {
 		Version:       versionText(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		PersistentPreRun: func(cmd *cobra.Command, _ []string) {
-			for _, note := range flags.Warnings(cmd) {
-				cmd.PrintErrln("note:", note)
-			}
-		},
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return dsv.Invalid("", err.Error()) })
 	root.AddCommand(

@@ -1,8 +1,9 @@
-// Package flags makes the flags of a program read numbers and durations with package parse, and notices when a
-// repeated flag drops a value. Commands declare their flags as usual, with IntVar, DurationVar and so on.
+// Package flags makes the flags of a program read numbers and durations with package parse, and refuse a second,
+// different value. Commands declare their flags as usual, with IntVar, DurationVar and so on.
 package flags
 
 import (
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -114,8 +115,7 @@ type value struct {
 	normalize   normalizer
 	accumulates bool
 
-	last    *string
-	dropped bool
+	last *string
 }
 
 func (v *value) Set(text string) error {
@@ -123,22 +123,9 @@ func (v *value) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	v.dropped = v.dropped || !v.accumulates && v.last != nil && *v.last != text
+	if !v.accumulates && v.last != nil && *v.last != text {
+		return errors.New("the flag is given twice with different values: keep the one that you mean")
+	}
 	v.last = &text
 	return v.Value.Set(text)
-}
-
-// Warnings returns a sentence for each flag that was given with several values, of which only the last is used.
-func Warnings(cmd *cobra.Command) (notes []string) {
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if v, ok := f.Value.(*value); !ok || !v.dropped {
-			return
-		}
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name += " (-" + f.Shorthand + ")"
-		}
-		notes = append(notes, name+" is given more than once: only the last value counts")
-	})
-	return notes
 }

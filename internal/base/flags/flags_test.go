@@ -11,11 +11,11 @@ import (
 
 func TestAdopt(t *testing.T) {
 	for line, want := range map[string]string{
-		"--version 010 --ttl 2w":          "10 336h0m0s [] []",
-		"--versions 08,010 --versions 11": "0 720h0m0s [8 10 11] []",
-		"--version 1 --version 01":        "1 720h0m0s [] []",
-		"-n a -n b":                       "[--namespace (-n) is given more than once: only the last value counts]",
-		"--ttl 1h --ttl 2h":               "0 2h0m0s [] [--ttl is given more than once",
+		"--version 010 --ttl 2w":          "10 336h0m0s []",
+		"--versions 08,010 --versions 11": "0 720h0m0s [8 10 11]",
+		"--version 1 --version 01":        "1 720h0m0s []",
+		"-n a -n b":                       `"-n, --namespace" flag: the flag is given twice`,
+		"--ttl 1h --ttl 2h":               "given twice with different values",
 		"--version -1":                    "must be a whole number of 0 or more",
 		"--ttl 30":                        "must be a duration with a unit",
 		"--help":                          "lifetime (default 30d)\n      --version uint     one\n      --versions uints   several\n      --wait duration    pause\n",
@@ -29,7 +29,7 @@ func TestAdopt(t *testing.T) {
 		versions := cmd.Flags().UintSlice("versions", nil, "several")
 		ttl := cmd.Flags().Duration("ttl", 720*time.Hour, "lifetime")
 		cmd.Flags().Duration("wait", 0, "pause")
-		cmd.Run = func(*cobra.Command, []string) { fmt.Fprintln(&out, *version, *ttl, *versions, Warnings(cmd)) }
+		cmd.Run = func(*cobra.Command, []string) { fmt.Fprintln(&out, *version, *ttl, *versions) }
 		Adopt(root)
 		root.SetOut(&out)
 		root.SetErr(&out)

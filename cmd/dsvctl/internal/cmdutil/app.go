@@ -12,7 +12,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/base/flags"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/run"
 	"github.com/dsvault/dsv/internal/cli/waiting"
@@ -47,9 +46,6 @@ func (a *App) Prepare(cmd *cobra.Command) error {
 	a.Settings.Namespace = BareNamespace(a.Settings.Namespace) // It may come from a variable or a file.
 	trimNameLists(cmd)
 	a.meter = new(output.Meter)
-	for _, note := range flags.Warnings(cmd) {
-		a.Note("note: %s", note)
-	}
 	if f := cmd.Flag("consistency"); f != nil && f.Value.String() == string(dsv.Local) {
 		a.warnOfLag = lagWarner(a)
 	}
