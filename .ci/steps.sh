@@ -18,6 +18,7 @@ declare -A packages=(
 	[mkfs.ext4]=e2fsprogs
 	[mvn]=maven
 	[systemd-sysusers]=systemd
+	[vim]=vim
 	[zsh]=zsh
 )
 

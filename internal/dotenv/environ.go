@@ -40,7 +40,7 @@ func (f *File) GluedReferences() (out []dsv.Fault) {
 	for _, it := range f.items {
 		if m := gluedReference.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
 			out = append(out, invalid(it.line, it.name, fmt.Sprintf("is not filled in: %s directly follows a letter or digit, so it is read as text. "+
-				"Write X=%[1]s in a line above, and ${X} here", m[1:])))
+				"Write X=%[1]s in a line above, and ${X} here, or use single quotes if it is text", m[1:])))
 		}
 	}
 	return out

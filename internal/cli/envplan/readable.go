@@ -1,7 +1,6 @@
 package envplan
 
 import (
-	"bytes"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -16,16 +15,6 @@ func WarnOfReadable(note output.NoteFunc, name string, template []byte, stored [
 	file, faults := dotenv.Parse(template)
 	if len(faults) > 0 {
 		return
-	}
-	texts := file.PlainValues()
-	for _, x := range file.Assignments() {
-		text := texts[x.Name]
-		delete(texts, x.Name) // A name that is repeated is searched once.
-		for _, s := range stored {
-			if s.Value.Len() >= 6 && bytes.Contains(text, s.Value.Reveal()) { // Shorter values match by chance.
-				note("WARNING: line %d: %s still holds the value of %s", x.Line, x.Name, s.Key)
-			}
-		}
 	}
 	if len(stored) > 0 && strings.HasPrefix(filepath.Base(name), ".env") && !slices.Contains([]string{".dsv", ".template", ".tpl", ".example"}, filepath.Ext(name)) {
 		note("WARNING: a program that reads %s directly will use the text secret(NAME) as the value. Give the file a name that no program reads: "+

@@ -72,20 +72,6 @@ func (d *document) attachFields(fields []*field, refs []dotenv.Ref, depth int) e
 	return nil
 }
 
-func (d *document) warnings() (all []dsv.Fault) {
-	for _, f := range d.fields {
-		if f.inner != nil {
-			all = append(all, f.inner.warnings()...)
-		}
-		for _, p := range f.places {
-			if f.quotesWarning != "" && p.addsQuotes() {
-				all = append(all, p.fault(f.quotesWarning))
-			}
-		}
-	}
-	return all
-}
-
 // substitution is what one reference of a document is replaced with.
 type substitution struct {
 	place

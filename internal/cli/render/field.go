@@ -30,9 +30,8 @@ type field struct {
 	// write sets written or rewrite from intended. It returns why it cannot, or "".
 	write func(substitutions) string
 
-	isComment     bool
-	closer        string // of a comment that does not end with its line
-	quotesWarning string // for a filter whose quotes only some readers remove
+	isComment bool
+	closer    string // of a comment that does not end with its line
 
 	places []place   // in text
 	inner  *document // the nested document in text, if there is one

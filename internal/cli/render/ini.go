@@ -139,7 +139,6 @@ func (s *scan) addINI(from int, rest string, reader *iniReader) {
 	} else {
 		f.write = writeAnyINI
 		f.anyINI = true
-		f.quotesWarning = "gets quotes, which some INI parsers treat as part of the value: name your parser with " + iniFilters
 	}
 	s.fields = append(s.fields, f)
 	s.addComment(rest[m[3]:], "")
@@ -153,9 +152,9 @@ func writeAnyINI(all substitutions) string {
 	for _, f := range all {
 		f.written = f.intended
 		switch {
-		case f.quoted != "" && f.onlyQuoted():
-			f.written = f.quoted
-		case f.quoted == "" && (f.needsNoEscape || f.intended == "" || portableINIValue().MatchString(f.intended)):
+		case f.quoted != "":
+			return "gets quotes, which some INI parsers treat as part of the value: name your parser with " + iniFilters
+		case f.needsNoEscape || f.intended == "" || portableINIValue().MatchString(f.intended):
 		case f.Filter == dotenv.Text && isOneLine(f.intended) && strings.TrimSpace(f.intended) == f.intended:
 		case f.Filter == dotenv.Text:
 			return "has a value that the rest of a line cannot hold: use | b64, or store another value"

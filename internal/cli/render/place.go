@@ -151,9 +151,13 @@ func (p place) fitsUnescaped(value string) bool {
 	case dotenv.FitsAnywhere([]byte(value)):
 		return true
 	case p.fillsQuotes():
-		return isOneLine(value) && !strings.ContainsAny(value, "\"'`\\$%{<&")
+		return fitsBetweenQuotes(value)
 	}
 	return p.isWord() && token.MatchString(value)
+}
+
+func fitsBetweenQuotes(value string) bool {
+	return isOneLine(value) && !strings.ContainsAny(value, "\"'`\\$%{<&")
 }
 
 // isOneLine reports whether a value is one line of visible text.

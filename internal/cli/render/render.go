@@ -24,7 +24,6 @@ import (
 
 // Template is a text that was read without a fault.
 type Template struct {
-	text   []byte
 	refs   []dotenv.Ref
 	root   *document
 	encode func(string) []byte
@@ -47,6 +46,9 @@ func Parse(saved []byte, names ...string) (*Template, []dsv.Fault) {
 			Detail: "has the digits " + markerPrefix + ", which dsvctl render reserves: store them as a secret",
 		})
 	}
+	if len(faults) == 0 {
+		faults = gluedFaults(text, refs)
+	}
 	if len(faults) > 0 {
 		return nil, faults
 	}
@@ -63,11 +65,11 @@ func Parse(saved []byte, names ...string) (*Template, []dsv.Fault) {
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	return &Template{text: text, refs: refs, root: root, encode: encoderOf(saved, marked)}, nil
+	return &Template{refs: refs, root: root, encode: encoderOf(saved, marked)}, nil
 }
 
 // escapedHead matches the escape with which a template writes the literal text "secret(".
-var escapedHead = regexp.MustCompile(`((?:\b|\\[nrt])(?:secret|urlencode))\\(\\*\()`)
+var escapedHead = regexp.MustCompile(`(secret|(?:\b|\\[nrt])urlencode)\\(\\*\()`)
 
 // mark returns the text with a marker for each reference.
 func mark(text []byte, refs []dotenv.Ref) string {
@@ -92,23 +94,24 @@ func mark(text []byte, refs []dotenv.Ref) string {
 // References lists the references in the order of the text.
 func (t *Template) References() []dotenv.Ref { return slices.Clone(t.refs) }
 
-var gluedReference = regexp.MustCompile(`\w(secret\([\w./:@#%-]+)[ |)]`)
+// gluedReference matches what would be a reference if no word stood right before it. A call like get_secret(NAME) has
+// that word in the first group.
+var gluedReference = regexp.MustCompile(`(?:((?:\b|_)(?:get|set|read|load|fetch|lookup)_?)|\w)(secret\([\w./:@#%-]+)[ |)]`)
 
-// Warnings lists what is rendered as it is written, but may not be meant so.
-func (t *Template) Warnings() []dsv.Fault {
+// gluedFaults lists the references that would reach the program as text.
+func gluedFaults(text []byte, refs []dotenv.Ref) []dsv.Fault {
 	line, at := 1, 0
-	warnings := lists.FilterMap(gluedReference.FindAllSubmatchIndex(t.text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
-		_, filled := slices.BinarySearchFunc(t.refs, m[2], func(r dotenv.Ref, at int) int {
+	return lists.FilterMap(gluedReference.FindAllSubmatchIndex(text, dotenv.MaxSecret), func(m []int) (dsv.Fault, bool) {
+		_, filled := slices.BinarySearchFunc(refs, m[4], func(r dotenv.Ref, at int) int {
 			from, _ := r.Span()
 			return from - at
 		})
-		line, at = line+bytes.Count(t.text[at:m[0]], []byte("\n")), m[0]
+		line, at = line+bytes.Count(text[at:m[0]], []byte("\n")), m[0]
 		return dsv.Fault{
-			Line: line, Name: string(t.text[m[2]:m[3]]) + ")", Code: dsv.CodeInvalid,
-			Detail: "is not filled in, because it directly follows a letter, digit or _",
-		}, !filled
+			Line: line, Name: string(text[m[4]:m[5]]) + ")", Code: dsv.CodeInvalid,
+			Detail: `directly follows a letter, digit or _, so it would not be filled in: store those as part of the value, or write secret\( if it is text`,
+		}, !filled && m[2] < 0
 	})
-	return append(warnings, t.root.warnings()...)
 }
 
 // Values returns a copy of what each reference stands for, or else faults. No fault has a part of a value.
@@ -143,6 +146,9 @@ func (t *Template) Values(lookup func(dotenv.Ref) (dsv.Secret, bool)) (values []
 // Render returns the text with those values, or else faults.
 func (t *Template) Render(values []string) ([]byte, []dsv.Fault) {
 	subs, faults := t.root.fill(values)
+	if len(faults) == 0 {
+		faults = t.root.misreadings(values)
+	}
 	if len(faults) > 0 {
 		return nil, faults
 	}

@@ -44,7 +44,7 @@ func TestFilled(t *testing.T) {
 		{"a.conf", "Basic secret(A | b64)", "??>", "Basic Pz8+"},
 		{"a.conf", "pg://u:secret(A | urlencode)@h", "p@ s", "pg://u:p%40%20s@h"},
 		{"a.conf", `get_secret(A) enc(A) secret\(s) secret\\( secret(A) \nsecret(A) \nsecret\(`, "x", `get_secret(A) enc(A) secret(s) secret\( x \nx \nsecret(`},
-		{"airflow.cfg.dsv", "c = secret(A | text)\nd = secret(A | json)", "p%%40", "c = p%%40\nd = \"p%%40\""},
+		{"airflow.cfg.dsv", "c = secret(A | text)", "p%%40", "c = p%%40"},
 		{"alembic.ini", "c = {\n  \"p\": secret(A | json)\n  }", "p%", "c = {\n  \"p\": \"p%%\"\n  }"},
 		{"a.cfg", "c = pg://u:secret(A | configparser | urlencode)@h", "p@", "c = pg://u:p%%40@h"},
 		{"a.pem", "secret(A | raw)", "secret(B)\n", "secret(B)\n"},
@@ -53,7 +53,7 @@ func TestFilled(t *testing.T) {
 		{".env", "A=secret(A | json)", `a\user`, `A="a\\user"`},
 		{".env", "A=secret(A | sh)", "a$b", "A='a$b'"},
 		{".env.toml", "A=secret(A | toml)", "a$b", `A="a$b"`},
-		{"test.env.js", "a.b = secret(A | json)", "a$b", `a.b = "a$b"`},
+		{"test.env.js", "a.b = secret(A | json)", "a+b", `a.b = "a+b"`},
 		{"a.properties.sh", "A=secret(A)", "a b", "A='a b'"},
 
 		{"a.yaml", "a: secret(A)", "10.0.0.1", "a: 10.0.0.1"},
@@ -234,15 +234,16 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-func TestWarnings(t *testing.T) {
-	template, _ := Parse([]byte("a = secret(A | json)\nb = get_secret(A)\nc = \\nsecret(A)\n"), "a.ini")
-	got := template.Warnings()
-	if len(got) != 2 || got[0].Line != 2 || got[1].Line != 1 || !strings.Contains(got[1].Detail, "| configparser") {
-		t.Errorf("the warnings are %+v", got)
+func TestAReferenceBehindAWord(t *testing.T) {
+	if _, fault := rendered("a.conf", "a secret(A)\nb prod_secret(A)", "x"); !strings.Contains(fault, `write secret\( if it is text`) {
+		t.Errorf("the fault is %q", fault)
+	}
+	if got, fault := rendered("a.conf", `secret(A) prod_secret\(A) get_secret(A)`, "x"); got != "x prod_secret(A) get_secret(A)" {
+		t.Errorf("got %q, with the fault %q", got, fault)
 	}
 }
 
-func TestReaderWarnings(t *testing.T) {
+func TestWhatAReaderWouldChangeIsRefused(t *testing.T) {
 	const secret = "apiVersion: v1\nkind: Secret\n"
 	const configMap = "apiVersion: v1\nkind: ConfigMap\n"
 	for _, c := range []struct{ name, text, value, want string }{
@@ -253,6 +254,10 @@ func TestReaderWarnings(t *testing.T) {
 		{"s.yaml", configMap + "binaryData: {a: secret(A)}", "x", decodedAsBase64},
 		{"config", kubeconfig + "users: [{user: {client-key-data: secret(A)}}]", "x", decodedAsBase64},
 		{"a.yaml", "a: !!binary secret(A)", "QUJD", decodedAsBase64},
+		{"s.json", "{\n\t\"apiVersion\": \"v1\",\n\t\"kind\": \"Secret\",\n\t\"data\": {\n\t\t\"a\": secret(A | json)\n\t}\n}", "x", decodedAsBase64},
+		{"s.json", `{"apiVersion":"v1","kind":"ConfigMap","binaryData":{"a":"secret(A)"}}`, "x", decodedAsBase64},
+		{"s.yaml", secret + "metadata:\n  name: {{ .Name }}-db\ndata:\n  a: secret(A)", "x", decodedAsBase64},
+		{"s.yaml", secret + "metadata:\n  name: {{ .Name }}-db\ndata:\n  a: secret(A | b64)\n---\n" + configMap + "data:\n  a: secret(A)", "x", ""},
 		{"s.yaml", secret + "data:\n  a: secret(A | b64)\n  b: secret(A | text)\nstringData:\n  c: secret(A)", "x", ""},
 		{"s.yaml", configMap + "data:\n  a: secret(A)", "a$b", ""},
 
@@ -264,6 +269,11 @@ func TestReaderWarnings(t *testing.T) {
 		{"s.yaml", configMap + "data:\n  a.rb: |\n    a = secret(A | json)", "#{b}", unknownLanguage},
 		{"a.cfg", "a = pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
 		{"a.ini", "a = pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
+		{"override.conf", "[Service]\nEnvironment=A=pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
+		{"backup", "0 3 * * * root dump pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
+		{"a.conf", "a secret(A | json)", "a$b", unknownLanguage},
+		{"a.conf", "a secret(A | json)", "p@ss!", ""},
+		{"a.ini", "a = secret(A | json)", "x", "gets quotes, which some INI parsers treat as part of the value: name your parser with " + iniFilters},
 		{"a.ini", "a = pg://u:secret(A | text | urlencode)@h", "p@", ""},
 		{"airflow.cfg", "a = pg://u:secret(A | urlencode)@h", "p@", unknownPercent},
 		{"airflow.cfg", "a = pg://u:secret(A | configparser | urlencode)@h", "p@", ""},
@@ -273,18 +283,8 @@ func TestReaderWarnings(t *testing.T) {
 		{"-", "a: secret(A | yaml)", "a$b", ""},
 		{"Dockerfile", "RUN a secret(A | sh)", "a$b", ""},
 	} {
-		if _, fault := rendered(c.name, c.text, c.value); fault != "" {
-			t.Errorf("%q is refused: %s", c.text, fault)
-			continue
-		}
-		template, _ := Parse([]byte(c.text), c.name)
-		values, _ := template.Values(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(c.value)), true })
-		got := ""
-		for _, doubt := range template.ReaderWarnings(values) {
-			got += doubt.Detail
-		}
-		if got != c.want {
-			t.Errorf("%s with %q and %q has the doubts %q, want %q", c.name, c.text, c.value, got, c.want)
+		if _, fault := rendered(c.name, c.text, c.value); fault != c.want {
+			t.Errorf("%s with %q and %q has the fault %q, want %q", c.name, c.text, c.value, fault, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"os"
@@ -94,8 +95,8 @@ func inherited(name string) (string, bool) {
 	return value, ok && !isDSVVariable(name)
 }
 
-// Faults lists what run refuses in a file, whatever its secrets are.
-func Faults(e *resolve.File, allow []string) []dsv.Fault {
+// fileFaults lists what run refuses in a file, whatever its secrets are.
+func fileFaults(e *resolve.File, allow []string) []dsv.Fault {
 	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
 	faults := append(loaderFaults(e.Parsed, e.Only, allow), e.Parsed.WithVariables(anyValue, inherited).UnexpandedFaults()...)
 	for _, r := range e.Parsed.References() {
@@ -107,8 +108,9 @@ func Faults(e *resolve.File, allow []string) []dsv.Fault {
 }
 
 // DryRun takes all steps that precede the start of a program, but writes no file. Its only notes are about empty values.
-func DryRun(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string) error {
-	if faults := Faults(e, allow); len(faults) > 0 {
+func DryRun(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string, own Credentials) error {
+	own.Withhold(allow)
+	if faults := fileFaults(e, allow); len(faults) > 0 {
 		return e.Refuse(faults)
 	}
 	silent := func(string, ...any) {}
@@ -120,7 +122,7 @@ func DryRun(ctx context.Context, c *client.Client, note output.NoteFunc, e *reso
 	if s.isTooLargeAfter(os.Environ()) {
 		return dsv.Invalid("", "the values are "+tooLargeDetail)
 	}
-	return err
+	return cmp.Or(err, own.Check(s, allow))
 }
 
 // emptyValues lists the empty secrets of a file that was read, and its lines without a value. A reference with a default
@@ -218,16 +220,12 @@ func variablesOf(note output.NoteFunc, part resolve.Part, file *dotenv.File, onl
 		file = file.Only(only)
 	}
 	variables, faults := file.Variables()
-	if faults = slices.Concat(faults, file.UnexpandedFaults(), systemFaults(variables)); len(faults) > 0 {
+	faults = slices.Concat(faults, file.UnexpandedFaults(), file.GluedReferences(), systemFaults(variables), nextJSFaults(part.Name, variables))
+	if len(faults) > 0 {
 		return nil, part.Refuse(faults)
 	}
 	plain, _ := dotenv.ParseDialect("json") // Like an environment, JSON expands no variables.
 	note.Lines("note", file.Ambiguous(plain))
-	note.Lines("WARNING", file.GluedReferences())
-	if names := changedByNextJS(part.Name, variables); len(names) > 0 {
-		note("WARNING: Next.js reads %s too, and would expand the $ in %s: "+
-			"give the file a name that it does not read, like .env.dsv", part.Name, strings.Join(names, ", "))
-	}
 	return variables, nil
 }
 
@@ -266,10 +264,13 @@ var (
 	expandedByNextJS = regexp.MustCompile(`\$\{?\w|\\\$`)
 )
 
-// changedByNextJS lists the variables that Next.js would change, if it is installed beside the file.
-func changedByNextJS(file string, variables []dotenv.Variable) []string {
+// nextJSFaults lists the variables that Next.js would change, if it is installed beside the file.
+func nextJSFaults(file string, variables []dotenv.Variable) []dsv.Fault {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNextJS.MatchString(filepath.Base(file)) {
 		return nil
 	}
-	return lists.FilterMap(variables, func(v dotenv.Variable) (string, bool) { return v.Name, expandedByNextJS.Match(v.Value.Reveal()) })
+	detail := "has a $, which Next.js expands because it reads " + file + " too: give the file a name that it does not read, like .env.dsv"
+	return lists.FilterMap(variables, func(v dotenv.Variable) (dsv.Fault, bool) {
+		return dsv.Fault{Name: v.Name, Code: dsv.CodeInvalid, Detail: detail}, expandedByNextJS.Match(v.Value.Reveal())
+	})
 }

@@ -18,8 +18,9 @@ import (
 const CanReplace = true
 
 const (
-	shellAdvice = "-- sh -c 'LINE'"
-	noMemoryDir = "make a RAM disk, and name it with --temp-dir"
+	shellAdvice   = "-- sh -c 'LINE'"
+	defaultEditor = "vi"
+	noMemoryDir   = "make a RAM disk, and name it with --temp-dir"
 )
 
 // foldName returns the canonical spelling of a variable's name. Names are case-sensitive here.
@@ -53,7 +54,7 @@ func WithDescendants(cmd *exec.Cmd) error {
 func detachedProcAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 func editorCommand(editor, path string) *exec.Cmd {
-	return exec.Command("sh", "-c", "trap : INT; "+cmp.Or(editor, "vi")+` "$1"`, "sh", path)
+	return exec.Command("sh", "-c", "trap : INT; "+editor+` "$1"`, "sh", path)
 }
 
 func openDefaultBrowser(url string) {

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -16,8 +15,9 @@ import (
 const CanReplace = false
 
 const (
-	shellAdvice = `-- cmd /c "LINE"`
-	noMemoryDir = "name a RAM disk with --temp-dir, or any folder if the values may be written to its disk while the program runs"
+	shellAdvice   = `-- cmd /c "LINE"`
+	defaultEditor = "notepad"
+	noMemoryDir   = "name a RAM disk with --temp-dir, or any folder if the values may be written to its disk while the program runs"
 )
 
 // memoryDir returns "", since no folder is known to be in memory here.
@@ -39,7 +39,7 @@ func detachedProcAttr() *syscall.SysProcAttr {
 }
 
 func editorCommand(editor, path string) *exec.Cmd {
-	cmd := SystemShell(context.Background(), cmp.Or(editor, "notepad")+` "%DSVCTL_FILE%"`)
+	cmd := SystemShell(context.Background(), editor+` "%DSVCTL_FILE%"`)
 	// Otherwise cmd.exe would look for the editor in the current folder first, which may be a cloned repository.
 	cmd.Env = append(os.Environ(), "DSVCTL_FILE="+path, "NoDefaultCurrentDirectoryInExePath=1")
 	return cmd

@@ -36,13 +36,6 @@ func selfCommand(name string) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// OpenEditor opens a file in the user's editor, and waits until the editor exits.
-func OpenEditor(getenv func(string) string, path string, streams Streams) error {
-	editor := editorCommand(cmp.Or(getenv("VISUAL"), getenv("EDITOR")), path)
-	streams.connect(editor)
-	return editor.Run()
-}
-
 // SurviveSignals keeps this process from being ended by Ctrl-C, a hang-up and the like, so that it can clean up.
 func SurviveSignals() {
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGTERM)
@@ -59,6 +52,7 @@ func OpenBrowser(getenv func(string) string, url string) {
 
 func startBrowser(program, url string) {
 	browser := exec.Command(program, url)
+	browser.Env = withoutDSVVariables(os.Environ())
 	if wrapBatchFile(browser) == nil && browser.Start() == nil { // Otherwise the user opens the address by hand.
 		_ = browser.Process.Release()
 	}

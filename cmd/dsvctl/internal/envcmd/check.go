@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -30,16 +29,13 @@ type checkOptions struct {
 func envCheck(a *cmdutil.App) *cobra.Command {
 	var o checkOptions
 	cmd := a.Remote(&cobra.Command{
-		Use: "check [FILE|-]", Short: "Tell whether every reference of a .env file would resolve", Args: cmdutil.Args(0, 1),
-		Long: `Look up every reference without reading a value: each secret() must exist, and
-each enc() must be new. Warn of what dsvctl run would refuse: NODE_OPTIONS and
-the like without --allow, an unset ${VARIABLE}, or an enc().
+		Use: "check [FILE|-]", Short: "Tell whether dsvctl run would accept a .env file", Args: cmdutil.Args(0, 1),
+		Long: `Take all steps of dsvctl run except the start of a program, and fail on anything
+that it would refuse: a secret that is missing, a value that does not fit its
+line, NODE_OPTIONS and the like without --allow, an unset ${VARIABLE}, or an
+enc(). The values are read, but not shown. There is a warning for an empty one.` + projectHelp + layersHelp + `
 
---strict turns these warnings into errors. It also reads the values, to check
-their fields, their sizes, and whether they are safe inside a longer value. It
-warns of empty values, and fails if a layer has never had a secret.` + projectHelp + layersHelp + `
-
-Exit codes: 0 all resolve; 1 the file has an error; 3 a secret or layer is
+Exit codes: 0 it would run; 1 the file has an error; 3 a secret or layer is
 missing; 4 access is denied; 5 a secret exists already.`,
 		Example: "  dsvctl env check -e prod --strict\n  dsvctl env check -n team-a/app .env.dsv",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -52,24 +48,40 @@ missing; 4 access is denied; 5 a secret exists already.`,
 			return err
 		}
 		unused := e.Unused
-		if o.strict && err == nil {
-			err = secretio.WithOutcome(run.DryRun(cmd.Context(), c, a.Note, e, o.allow), "dsvctl run would refuse it")
-		} else {
-			a.NoteLines("WARNING: dsvctl run would refuse", run.Faults(e, o.allow))
-			warnOfUncheckedLines(a, e.Parsed)
+		printErr := printReferences(a, e, got.References)
+		if err == nil {
+			err = secretio.WithOutcome(o.dryRun(cmd.Context(), a, c, e, len(list) == 0), "dsvctl run would refuse it")
 		}
-		a.NoteLines("WARNING", e.Parsed.GluedReferences())
 		if o.strict && err == nil && len(unused) > 0 {
 			err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the layer "+unused[0].String()+" has never had a secret: correct its name, or store one there")
 		}
-		printErr := printReferences(a, e, got.References)
 		return cmp.Or(printErr, secretio.WithOutcome(err, "the template cannot be filled in"))
 	})
-	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail on anything that dsvctl run would refuse")
+	cmd.Flags().BoolVar(&o.strict, "strict", false, "also fail if a layer has never had a secret")
 	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, "the names that you will pass to dsvctl run --allow")
 	o.TakesLayers(a, cmd)
 	o.AllowEmptyFlag(cmd)
 	return cmd
+}
+
+// dryRun tries e as it is deployed. If e is the project's file, it then tries it with the developer's personal file.
+func (o *checkOptions) dryRun(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, isOfProject bool) error {
+	own := a.Credentials(c)
+	if err := run.DryRun(ctx, c, a.Note, e, o.allow, own); err != nil || !isOfProject {
+		return err
+	}
+	name, err := a.Settings.PersonalFile()
+	if err != nil || name == "" {
+		return err
+	}
+	personal, err := o.ReadOverlay(ctx, a, name)
+	if err != nil {
+		return err
+	}
+	if err := e.Combine([]*resolve.File{personal}, nil); err != nil {
+		return err
+	}
+	return run.DryRun(ctx, c, func(string, ...any) {}, e, o.allow, own) // The first run has given the notes.
 }
 
 // open returns the file to check. In a named environment without a template, that has all secrets, as for dsvctl run.
@@ -118,17 +130,4 @@ func printReferences(a *cmdutil.App, e *resolve.File, answers []dsv.Reference) e
 			line(cmp.Or(r.Layer, "-"), strconv.Itoa(r.Line), refs[i].String(), r.State, version)
 		}
 	})
-}
-
-// warnOfUncheckedLines names the lines that work only with some values of their secrets.
-func warnOfUncheckedLines(a *cmdutil.App, f *dotenv.File) {
-	if slices.ContainsFunc(f.References(), func(r dotenv.Ref) bool { return r.Field != "" }) {
-		a.Note("note: fields are not checked, since no value is read: --strict checks them")
-	}
-	full := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
-	_, faults := full.Variables()
-	for _, fault := range faults {
-		a.Note("WARNING: not checked, since no value is read: line %d: %s needs secret values of only letters, digits and . _ -. "+
-			"For a password in a URL write urlencode(NAME)", fault.Line, fault.Name)
-	}
 }

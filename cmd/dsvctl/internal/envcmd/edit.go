@@ -41,8 +41,9 @@ secrets, all or none. FILE is then a template again. Comments and plain values
 stay readable. Removing a line does not delete its secret. If someone else has
 changed one of the same secrets meanwhile, nothing is stored.
 
-The values are kept in a folder in memory, which is removed at the end. An
-editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingLayersHelp,
+The values are kept in a folder in memory, which is removed at the end. Vim and
+Neovim start without history, swap, backup and undo files, and nano and Emacs
+without your settings. Any other editor may keep copies of its own.` + storingLayersHelp,
 		Example: "  dsvctl env edit .env.dsv\n  dsvctl env edit team-a/app:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()
@@ -56,6 +57,7 @@ editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.` + storingL
 		}
 		secretio.NoteOrigins(a, secretio.OriginsOf(e))
 		a.Waiting.Stop()
+		a.Credentials(c).Withhold(nil)
 		run.SurviveSignals() // The folder must be removed in any case.
 		dir, err := run.PrivateDir(a.Getenv, o.tempDir, "dsv-")
 		if err != nil {

@@ -40,6 +40,8 @@ Nothing is stored or changed if:
   - a name or pattern of --only matches no value;
   - .env parsers disagree about a value, as for p@ss$word#1 (see --literal);
   - a secret's value is not safe beside the text around it;
+  - a stored value would stay readable in another line or in a comment, unless
+    it is as ordinary as true, 8080 or shop;
   - sops or a similar tool has encrypted the file or a value.
 
 A warning lists the comments and values that stay readable. Check that none of
@@ -108,6 +110,9 @@ func (o *encryptOptions) encrypt(cmd *cobra.Command, a *cmdutil.App, c *client.C
 	}
 	if faults := envplan.RunFaults(e, plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
+	}
+	if err := envplan.CheckUnreadable(e, plan.Template, plan.Stores); err != nil {
+		return err
 	}
 	if err := o.approve(cmd.Context(), a, c, e, plan); err != nil {
 		return err

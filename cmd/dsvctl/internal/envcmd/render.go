@@ -154,6 +154,12 @@ func (o *envRenderOptions) render(
 		return dotenv.Refusal(e.Name, faults)
 	}
 	defer clear(rendered)
+	if faults := renderedFaults(a, e, rendered); len(faults) > 0 {
+		return dotenv.Refusal(e.Name, faults)
+	}
+	if err := envplan.CheckUnreadable(e, plan.Template, plan.Stores); err != nil {
+		return err
+	}
 	if err := o.template.CheckNoLoss(o.out.Name, rendered, plan.Template); err != nil {
 		return err
 	}
@@ -182,7 +188,7 @@ func (o *envRenderOptions) render(
 		}
 	}
 	secretio.NoteOrigins(a, secretio.OriginsOf(e))
-	warnOfRenderedLines(a, e, rendered, to)
+	noteRenderedLines(a, e, rendered, to)
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
 		maskResolved(a, e)
 	}
@@ -193,13 +199,21 @@ func (o *envRenderOptions) render(
 	return a.Write(rendered)
 }
 
-// warnOfRenderedLines names the lines of a rendered file that may not do what was meant.
-func warnOfRenderedLines(a *cmdutil.App, e *resolve.File, rendered []byte, to dotenv.Dialect) {
+// renderedFaults lists the lines from which a program would get another value than their author has meant.
+func renderedFaults(a *cmdutil.App, e *resolve.File, rendered []byte) (faults []dsv.Fault) {
 	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
 		if a.Getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
-			a.Note("WARNING: render ignores environment variables, so it wrote the default of %s. "+
-				"Set the variable in a line of %s, or use dsvctl run", name, e.Name)
+			faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: "is set in the environment, which render ignores, " +
+				"so the file would have its default: set it in a line of " + e.Name + ", or unset it"})
 		}
+		return "", false
+	})
+	return slices.Concat(slices.Compact(faults), full.GluedReferences(), e.Parsed.ForwardReferenceFaults())
+}
+
+// noteRenderedLines names the lines of a rendered file that leave something to the program.
+func noteRenderedLines(a *cmdutil.App, e *resolve.File, rendered []byte, to dotenv.Dialect) {
+	full := e.Parsed.WithVariables(e.Lookup, func(name string) (string, bool) {
 		if a.Getenv(name) == "" && bytes.Contains(rendered, []byte("${"+name+"}")) {
 			a.Note("note: no line sets %s, so the program has to find it in its environment", name)
 		}
@@ -210,7 +224,6 @@ func warnOfRenderedLines(a *cmdutil.App, e *resolve.File, rendered []byte, to do
 	} else {
 		a.NoteLines("note", full.Ambiguous(to))
 	}
-	a.NoteLines("WARNING", append(full.GluedReferences(), e.Parsed.ForwardReferenceFaults()...))
 }
 
 // maskResolved tells the runner of GitHub Actions to hide the values in its log, which else shows

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,8 +35,8 @@ use dsvctl env render.
 In YAML, JSON, XML, TOML, INI, Java properties and shell scripts, a value is
 escaped to suit its position. The language is detected from the file's name or
 first lines. If the program that reads the file could misread a value, dsvctl
-refuses it and says what to do. There is a warning for a value that Kubernetes
-would decode, and for special characters in any other language.
+refuses it and says what to do. Under the data of a Kubernetes Secret, for
+example, a value needs the filter b64.
 
 A filter names the language or the program, or encodes the value:
   secret(NAME | json)       a string of JSON; also yaml, toml
@@ -97,7 +95,6 @@ type renderer struct {
 	template *render.Template
 	scope    resolve.Scope
 	fallback *fallback.File // nil without --fallback
-	warnings []dsv.Fault    // about the last text, which --watch does not repeat
 }
 
 func (r *renderer) checkFlags(a *cmdutil.App, template string) error {
@@ -136,7 +133,6 @@ func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error 
 	if len(template.References()) == 0 { // It may be the rendered file, and --out the template.
 		return cmdutil.Usage(output.InputName(name) + " has no secret(NAME), so it is not a template; nothing was written")
 	}
-	a.NoteLines("WARNING", template.Warnings())
 	r.template = template
 	if r.scope, err = resolve.NewScope(name, template.References(), r.LookupFor(a, name)); err != nil {
 		return err
@@ -166,10 +162,6 @@ func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
 	if err == nil && len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
-	if warnings := r.template.ReaderWarnings(values); err == nil && !slices.Equal(warnings, r.warnings) {
-		a.NoteLines("WARNING", warnings)
-		r.warnings = warnings
-	}
 	r.scope.InUse = r.scope.Sources(r.template.References())
 	return text, err
 }
@@ -182,10 +174,7 @@ func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) er
 	if err != nil {
 		return err
 	}
-	if names := (run.Inputs{}).VariablesWithToken(c); len(names) > 0 && r.command != "" {
-		a.Note("WARNING: the command of --exec inherits dsvctl's token in %s, and with it all of the token's rights: "+
-			"unset that variable", strings.Join(names, ", "))
-	}
+	a.Credentials(c).Withhold(nil)
 	var changes <-chan []byte
 	if r.watch {
 		f := run.Follower[[]byte]{

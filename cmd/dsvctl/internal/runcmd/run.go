@@ -48,10 +48,12 @@ removes the file when the program ends.
 
 The new variables replace existing ones, and most programs prefer them to their
 own .env files. Of dsvctl's variables, the program gets only DSV_CONTEXT,
-DSV_ENVIRONMENT and DSV_FINGERPRINT. If another variable has the token, there is
-a warning. The program replaces dsvctl, so the terminal, signals and exit code
-are the program's. Signals that were ignored, like SIGPIPE under systemd, may no
-longer be. If dsvctl stays as the parent, it forwards signals, and ends with the
+DSV_ENVIRONMENT and DSV_FINGERPRINT. It gets no other variable that has dsvctl's
+token, like VAULT_TOKEN, unless --allow names it.
+
+The program replaces dsvctl, so the terminal, signals and exit code are the
+program's. Signals that were ignored, like SIGPIPE under systemd, may no longer
+be. If dsvctl stays as the parent, it forwards signals, and ends with the
 program's exit code or by its signal. As process 1, it also reaps orphans.
 
 With --watch, dsvctl stays as the parent, and the token needs the watch right:
@@ -125,6 +127,8 @@ type runner struct {
 	overlays []*resolve.File // the files that override variables of either
 	fallback *fallback.File  // nil without --fallback
 	inUse    resolve.Sources // of the values that the program has
+
+	credentials run.Credentials
 }
 
 func (r *runner) checkFlags(cmd *cobra.Command) error {
@@ -249,6 +253,10 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 	if err := r.load(ctx, a); err != nil {
 		return err
 	}
+	r.credentials = a.Credentials(c)
+	for _, name := range r.credentials.Withhold(r.allow) {
+		a.Note("note: the program does not get %s, which has dsvctl's token: --allow %[1]s passes it on", name)
+	}
 	e, err := r.read(ctx, a, c, nil)
 	if err != nil {
 		return err
@@ -263,14 +271,8 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 		defer remove()
 	}
 	first, err := run.BuildInputs(a.Note, e, dir)
-	if err := cmp.Or(err, ctx.Err()); err != nil {
+	if err := cmp.Or(err, r.credentials.Check(first, r.allow), ctx.Err()); err != nil {
 		return err
-	}
-	for _, name := range first.VariablesWithToken(c) {
-		if !slices.Contains(r.allow, name) {
-			a.Note("WARNING: the program inherits dsvctl's token in %[1]s, and with it all of the token's rights: "+
-				"unset that variable, or give --allow %[1]s if you intend this", name)
-		}
 	}
 	program, err := run.Find(argv, first)
 	if err != nil {
@@ -306,7 +308,7 @@ func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, fir
 		}
 		sources := now.Sources(now.References())
 		next, err := run.BuildInputs(a.Note, now, dir)
-		if err = cmp.Or(next.CheckAfter(first), err); err == nil {
+		if err = cmp.Or(next.CheckAfter(first), err, r.credentials.Check(next, r.allow)); err == nil {
 			passed = now
 			r.inUse = sources
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -71,10 +70,7 @@ func (o *watchOptions) watch(ctx context.Context, a *cmdutil.App, w *run.Watcher
 		return err
 	}
 	a.Waiting.Stop()
-	if names := (run.Inputs{}).VariablesWithToken(w.Client); len(names) > 0 && o.command != "" {
-		a.Note("WARNING: the command of --exec inherits dsvctl's token in %s, and with it all of the token's rights: "+
-			"unset that variable", strings.Join(names, ", "))
-	}
+	a.Credentials(w.Client).Withhold(nil)
 	lookup.NoteLeftOut(ctx, a, w.Client, w.Namespace.String(), o.recursive)
 	a.Note("dsvctl: watching %s", cmp.Or(w.Namespace.String(), "/"))
 	return w.Each(ctx, func(change run.Change) error {
