@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -69,34 +70,95 @@ func notComparedError(cause error) error {
 	}
 }
 
-// plan returns the transaction of the next round, or nil if the value is current already and nothing has to be stored.
-func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginResponse) (*request.Write, request.Observation, error) {
-	found, err := t.compareValue(ctx, c, begun)
-	if err != nil || !found.Compared || t.update.Contended(found) && !begun.Trims {
-		return &t.Write, found, err
+// plan returns the transaction of the next round. If the one value of the write is current already and nothing has to be
+// stored, it returns the result instead. compared reports whether it has compared any value.
+func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginResponse) (_ *request.Write, _ []dsv.Written, compared bool, err error) {
+	found := make([]request.Observation, len(t.Ops))
+	trims := make([]bool, len(t.Ops))
+	var indexes []int
+	if len(t.Ops) == 1 {
+		trims[0] = begun.Trims
+		indexes, err = t.compareBegunSize(ctx, c, begun, found)
+	} else {
+		indexes, err = t.compareBatchSizes(ctx, c, found, trims)
 	}
-	return t.update.Plan(t.Write, found, c.Level), found, nil
+	if err != nil {
+		return nil, nil, false, err
+	}
+	err = request.ObserveEach(ctx, indexes, found, func(ctx context.Context, i int) (request.Observation, error) {
+		return t.compareValue(ctx, c, i, trims[i])
+	})
+	if err != nil {
+		return nil, nil, false, err
+	}
+	for i := range found {
+		compared = compared || found[i].Compared
+		if t.update.Contended(i, found[i]) && !trims[i] {
+			found[i] = request.Observation{}
+		}
+	}
+	if todo := t.update.Plan(t.Write, found, c.Level); todo != nil {
+		return todo, nil, compared, nil
+	}
+	return nil, t.UnchangedResult(found[0]), compared, nil
 }
 
-// compareValue compares the write with the current value, if the caller may read that. It needs no read if the holder
-// that has begun the attempt reports a version of another size.
-func (t *transaction) compareValue(ctx context.Context, c *cluster, begun direct.BeginResponse) (request.Observation, error) {
-	// Below that level, no check would show that Begin has reported an outdated version.
-	distrustsBegin := t.distrustsBegin || begun.Trims && c.Level < meta.UpdateCheckLevel
-	if t.compare == request.CompareNothing || begun.Unreadable && !distrustsBegin {
-		return request.Observation{}, nil
+// compareBegunSize observes a write of one operation if the holder that has begun the attempt reports a version of
+// another size. Otherwise it returns the index of that operation, provided that the caller may read its secret.
+func (t *transaction) compareBegunSize(ctx context.Context, c *cluster, begun direct.BeginResponse, found []request.Observation) (toRead []int, _ error) {
+	indexes := t.Comparable(c.Level)
+	switch {
+	case t.distrustsBegin, begun.Trims && c.Level < meta.UpdateCheckLevel: // Below that level, no check would show an outdated version.
+		return t.readable(ctx, indexes)
+	case len(indexes) == 0, begun.Unreadable:
+		return nil, nil
+	case begun.PaddedSize != shard.PaddedSize(t.Ops[0].Value.Len()):
+		found[0] = request.Observation{Compared: true, Live: begun.Live}
+		return nil, nil
 	}
-	if distrustsBegin {
-		mayRead, err := t.s.allowed(ctx, auth.Read, []dsv.Path{t.Path(0)})
-		if err != nil || !mayRead(t.Path(0)) {
-			return request.Observation{}, err
+	return indexes, nil
+}
+
+// compareBatchSizes observes the operations of a batch whose secrets have no live version of the same size, and returns
+// the indexes of the others that the caller may read. It also notes which secrets lose old versions by a write.
+func (t *transaction) compareBatchSizes(ctx context.Context, c *cluster, found []request.Observation, trims []bool) (toRead []int, _ error) {
+	indexes, err := t.readable(ctx, t.Comparable(c.Level))
+	if err != nil || len(indexes) == 0 {
+		return nil, err
+	}
+	queries := lists.Map(indexes, func(i int) direct.ReadQuery { return direct.ReadQuery{Key: t.Ops[i].Key.String()} })
+	got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: queries, Current: true})
+	if err != nil {
+		return nil, err
+	}
+	for n, i := range indexes {
+		found[i] = request.Observation{Compared: true}
+		item := got.items[n]
+		if item.Current == nil {
+			continue
 		}
-	} else if begun.PaddedSize != shard.PaddedSize(t.Ops[0].Value.Len()) {
-		return request.Observation{Compared: true, Live: begun.Live}, nil
+		found[i].Live = item.Current.Public
+		trims[i] = meta.Trims(item.Current.Limits)
+		if item.Found.PaddedSize == shard.PaddedSize(t.Ops[i].Value.Len()) {
+			toRead = append(toRead, i)
+		}
 	}
-	trims := func() bool { return begun.Trims }
-	found, err := request.ReadToCompare(ctx, c.Level, trims, func(ctx context.Context) (request.Observation, error) {
-		return t.observe(ctx, c)
+	return toRead, nil
+}
+
+// readable returns those of the indexes whose secrets the caller may read.
+func (t *transaction) readable(ctx context.Context, indexes []int) ([]int, error) {
+	mayRead, err := t.s.allowed(ctx, auth.Read, lists.Map(indexes, t.Path))
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(indexes, func(i int) bool { return !mayRead(t.Path(i)) }), nil
+}
+
+// compareValue compares an operation with the current value of its secret.
+func (t *transaction) compareValue(ctx context.Context, c *cluster, index int, trims bool) (request.Observation, error) {
+	found, err := request.ReadToCompare(ctx, c.Level, func() bool { return trims }, func(ctx context.Context) (request.Observation, error) {
+		return t.observe(ctx, c, index)
 	})
 	if dsv.KindOf(err) == dsv.KindDenied { // The holders will decide whether the caller may write.
 		return request.Observation{}, nil
@@ -104,9 +166,9 @@ func (t *transaction) compareValue(ctx context.Context, c *cluster, begun direct
 	return found, err
 }
 
-// observe reads the secret strictly, and compares its value.
-func (t *transaction) observe(ctx context.Context, c *cluster) (request.Observation, error) {
-	op := t.Ops[0]
+// observe reads an operation's secret strictly, and compares its value.
+func (t *transaction) observe(ctx context.Context, c *cluster, index int) (request.Observation, error) {
+	op := t.Ops[index]
 	got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: []direct.ReadQuery{{Key: op.Key.String(), Shard: true}}, Current: true})
 	defer request.Wipe(got.results)
 	if err != nil && (len(got.items) != 1 || !isLost(err, c.Q)) {
@@ -118,12 +180,17 @@ func (t *transaction) observe(ctx context.Context, c *cluster) (request.Observat
 		return found, nil
 	}
 	found.Live = item.Current.Public
-	if err != nil || !t.compare.Unchanged(op, *item.Current, got.results[0].Value) {
+	if err != nil {
+		return found, nil
+	}
+	same, renews := t.Compare(index, *item.Current, got.results[0].Value, c.Level)
+	if !same {
 		return found, nil
 	}
 	found.Same = item.Current
+	found.Renews = renews
 	found.Position = got.results[0].Position
-	found.Confirmed = !got.pending && t.isNewestInLog(ctx, item.Found)
+	found.Confirmed = !renews && len(t.Ops) == 1 && !got.pending && t.isNewestInLog(ctx, item.Found)
 	return found, nil
 }
 

@@ -19,8 +19,7 @@ type transaction struct {
 	request.Write
 	s            *session
 	requestedOps []dsv.Op
-	key          string // the idempotency key as the caller has given it, or the one after the rounds that were overtaken
-	compare      request.Comparison
+	key          string       // the idempotency key as the caller has given it, or the one after the rounds that were overtaken
 	suspects     []dsv.NodeID // holders whose response to Begin has led to an invalid PREPARE
 
 	update         request.Update
@@ -112,17 +111,17 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	if expired != nil {
 		return expired
 	}
-	todo, found, err := t.plan(ctx, c, begun)
+	todo, unchanged, compared, err := t.plan(ctx, c, begun)
 	if err != nil {
 		return err
 	}
 	if todo == nil {
-		t.written = t.UnchangedResult(found.Live, found.Position)
+		t.written = unchanged
 		return nil
 	}
 	a := &attempt{t: t, cluster: c}
 	err = a.prepare(ctx, todo, gateway, begun)
-	if dsv.KindOf(err) == dsv.KindDenied && found.Compared && !t.distrustsBegin {
+	if dsv.KindOf(err) == dsv.KindDenied && compared && !t.distrustsBegin {
 		t.distrustsBegin = true // The check needs the right to read, which only one holder may have affirmed.
 		return errRetryNow
 	}

@@ -49,7 +49,6 @@ func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m requ
 	if err != nil {
 		return dsv.Written{}, err
 	}
-	t.compare = request.ComparisonOf(op, m)
 	if options := t.Ops[0].Options; options.GetMovedTo() != nil {
 		move := direct.Move{From: direct.NameOf(t.Path(0)), Options: options}
 		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(direct.PathCopy, move)); err != nil {
@@ -95,7 +94,7 @@ func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m r
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
-	return dsv.BatchResult{Written: t.written, Position: t.verdict.Position()}, nil
+	return dsv.BatchResult{Written: t.written, Position: t.written[0].Position}, nil
 }
 
 func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o client.WriteOptions) (dsv.NamespaceLimits, error) {

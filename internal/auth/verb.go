@@ -80,7 +80,7 @@ var verbsOf = map[metapb.OpKind]Verb{
 	metapb.OpKind_CREATE: Create, metapb.OpKind_UPDATE: Update, metapb.OpKind_KEEP: Update, metapb.OpKind_PUT: Create | Update,
 	metapb.OpKind_DELETE: Delete, metapb.OpKind_UNDELETE: Undelete, metapb.OpKind_DESTROY: Destroy,
 	metapb.OpKind_DELETE_VERSIONS: Delete, metapb.OpKind_UNDELETE_VERSIONS: Undelete, metapb.OpKind_PURGE: Destroy,
-	metapb.OpKind_SET_METADATA: Update, metapb.OpKind_SET_LIMITS: Update,
+	metapb.OpKind_RENEW: Update, metapb.OpKind_SET_METADATA: Update, metapb.OpKind_SET_LIMITS: Update,
 	metapb.OpKind_IMPORT: Import, metapb.OpKind_IMPORT_DESTROYED: Import, metapb.OpKind_IMPORT_AMEND: Import,
 	metapb.OpKind_SET_MOUNT: MountVerbs,
 }

@@ -17,6 +17,7 @@ type attempt struct {
 	stores map[string]string             // the state of each enc(), as in dsv.Reference
 
 	ops           []dsv.Op
+	renewals      int // how many of ops only renew a version that counts as unchanged
 	preconditions []request.Precondition
 	out           dsv.Env
 	refused       error // of the whole file; see authorize

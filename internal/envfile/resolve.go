@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
 )
 
@@ -73,8 +74,9 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	value, known := a.values[r.ID()]
 	missing := slices.ContainsFunc(a.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
 	given := a.givenOp(r.Key)
-	getsOptions := a.Update && lacksOptions(old.Found, given)
-	if exists && known && !missing && !getsOptions && old.Value.Equal(value) {
+	sameValue := exists && known && !missing && old.Value.Equal(value)
+	if getsOptions := a.Update && lacksOptions(old.Found, given); sameValue && !getsOptions {
+		a.renew(r.Key, old, given.Expires)
 		return dsv.RefSame
 	}
 
@@ -82,6 +84,7 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 	op.Kind = dsv.OpCreate
 	op.Key = r.Key
 	op.Value = value
+	op.Force = exists && !sameValue                            // The write need not read the value again to compare it.
 	op.JSON = given.JSON || old.JSON && dotenv.IsObject(value) // Vault's clients go on seeing its fields.
 	switch {
 	case unreadable && a.Update:
@@ -101,6 +104,19 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 		return dsv.RefNew
 	}
 	return dsv.RefChanged
+}
+
+// renew adds an update with the value that a secret has already, if such an update would change the dates of its
+// version. Below meta.RenewLevel it adds none, since that would make a version.
+func (a *attempt) renew(key dsv.Key, old request.ReadResult, expires dsv.Time) {
+	if !a.Update || old.Level < meta.RenewLevel || !a.comparesValues() || !a.can(auth.Update, key) {
+		return
+	}
+	lacksDue := old.Due.IsZero() && !request.CertificateExpiry(old.Value).IsZero()
+	if old.TTLSeconds > 0 || expires.UnixMicro() > old.Expires.UnixMicro() || lacksDue {
+		a.ops = append(a.ops, dsv.Op{Kind: dsv.OpUpdate, Key: key, Value: old.Value, IfVersion: &old.Version, JSON: old.JSON, Expires: expires})
+		a.renewals++
+	}
 }
 
 // lacksOptions reports whether a version lacks the mark or due date that comes with a value, or outlives its expiry.

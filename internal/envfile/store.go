@@ -26,7 +26,7 @@ func (a *attempt) store(ctx context.Context) error {
 	switch {
 	case a.DryRun || err != nil:
 		return err
-	case committed && len(a.ops) == 0 && len(a.out.Faults) == 0:
+	case committed && len(a.ops) == a.renewals && len(a.out.Faults) == 0:
 		return nil
 	case committed && a.comparesValues(): // Otherwise the operations are the same as the first time.
 		return errKeyUsed

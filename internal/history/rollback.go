@@ -34,7 +34,10 @@ type Secret struct {
 }
 
 // Rollback plans how to return a namespace to its state at the time At.
-type Rollback struct{ At, Now time.Time }
+type Rollback struct {
+	At, Now time.Time
+	Level   uint32 // the format level that is active for the namespace
+}
 
 // Step returns what is to be done with a secret, and false if it is as it was.
 func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
@@ -69,6 +72,8 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		old.Expires = dsv.Time{}
 	}
 	planned := s.plan(step, old, last)
+	// From that level on, a batch would keep the properties of a live version that has the same value.
+	planned.Op.Force = planned.Op.Kind == dsv.OpUpdate && r.Level >= meta.RenewLevel
 	planned.Detail = cmp.Or(s.limitWarning(*planned.Op, r.Now), expiry.Warning(planned.Op.Expires))
 	for _, o := range []obstacle{r.identityObstacle(s), s.trimObstacle(old), valueObstacle(old, last, r.Now), s.writeObstacle(*planned.Op, last)} {
 		if o.reason != "" {

@@ -16,7 +16,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind(), PurgedTo: row.GetPurgedTo()}
 		out.Results = append(out.Results, res)
 		if s.op.GetKind() == metapb.OpKind_KEEP {
-			res.Kind, res.Version, res.Unchanged = s.op.GetRequestedKind(), s.op.GetKeptVersion(), true
+			s.reportKept(res, t.config.Level)
 			continue
 		}
 		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
@@ -48,6 +48,8 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	switch s.op.GetKind() {
 	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
 		return m.addVersion(t, s, i, res)
+	case metapb.OpKind_RENEW:
+		return m.renew(s, res)
 	case metapb.OpKind_DELETE:
 		return m.closeLive(s, nil, res)
 	case metapb.OpKind_UNDELETE:

@@ -56,7 +56,7 @@ func (s timeRange) has(t int64) bool { return s.after < t && t <= s.through }
 func (m *machine) affectedByClockLead(s *opState, skipped timeRange) (bool, error) {
 	kind, o := s.op.GetKind(), s.op.GetOptions()
 	undeletes := kind == metapb.OpKind_UNDELETE || kind == metapb.OpKind_UNDELETE_VERSIONS
-	dependsOnLive := undeletes || kind == metapb.OpKind_CREATE || kind == metapb.OpKind_UPDATE || s.op.IfVersion != nil
+	dependsOnLive := undeletes || kind == metapb.OpKind_CREATE || kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_RENEW || s.op.IfVersion != nil
 	if dependsOnLive && skipped.has(s.secret.row.GetExpiresUs()) {
 		return true, nil
 	}

@@ -214,7 +214,7 @@ func (m *machine) rejectIfDuplicate(t *transaction, out *metapb.TxRow) (bool, er
 	return true, nil
 }
 
-// shapesOf returns what the caller requested, so that a repeated request can be compared with it. Only a KEEP has
+// shapesOf returns what the caller requested, so that a repeated request can be compared with it. Only a KEEP or RENEW has
 // RequestedKind: see validShape.
 func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {

@@ -23,7 +23,10 @@ func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
 // Groupable reports whether a GROUP may have this transaction at a level: it reads and changes only a few rows.
 func (p *Prepare) Groupable(level uint32) bool {
 	maxChecks := 0
-	if level >= GroupedCheckLevel {
+	switch {
+	case level >= GroupedBatchLevel:
+		maxChecks = len(p.Keys)
+	case level >= GroupedCheckLevel:
 		maxChecks = 1
 	}
 	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= maxChecks
@@ -32,7 +35,7 @@ func (p *Prepare) Groupable(level uint32) bool {
 
 func needsOwnRecord(op *metapb.Op) bool {
 	kind := op.GetKind()
-	plain := isPut(kind) || kind == metapb.OpKind_DELETE || kind == metapb.OpKind_KEEP
+	plain := isPut(kind) || kind == metapb.OpKind_DELETE || keepsVersion(kind)
 	return !plain || op.GetOptions().GetMetadata() != nil
 }
 

@@ -32,6 +32,7 @@ type Version struct {
 
 	JSON     bool
 	Expires  int64          // µs; 0 = never. Intervals and Live ignore it: see At
+	Renewed  int64          // µs, when a write of the same value has last set Expires; 0 = never
 	Due      int64          // µs; 0 = none
 	Deleted  *metapb.Stamp  // not nil if its value is hidden
 	Imported *metapb.Stamp  // not nil if it was written elsewhere
@@ -124,7 +125,7 @@ func versionOfRow(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, it store.R
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(), exposure: row.GetExposure(),
-		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Due: row.GetDueUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
+		JSON: row.GetJson(), Expires: row.GetExpiresUs(), Renewed: row.GetRenewedUs(), Due: row.GetDueUs(), Deleted: row.GetDeleted(), Imported: row.GetImported(),
 		Trimmed: n <= s.GetTrimmedTo(), Last: n == s.GetLastVersion() && !s.GetImporting(),
 		Labeled: s.GetLabeled(), Limits: s.GetLimits(), purgedTo: s.GetPurgedTo(),
 	}

@@ -78,4 +78,9 @@ const (
 
 	// AudienceLevel is the level from which a cluster may have its own audience, and no binding that of another cluster.
 	AudienceLevel = 9
+	// RenewLevel is the level from which a PREPARE may have a RENEW, the result of a KEEP has the dates of its version, and
+	// a batch compares its values as an update does.
+	RenewLevel = 9
+	// GroupedBatchLevel is the level from which each transaction of a GROUP may have as many checks as operations.
+	GroupedBatchLevel = 9
 )

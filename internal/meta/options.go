@@ -74,7 +74,7 @@ func Destroys(k metapb.OpKind) bool { return k == metapb.OpKind_DESTROY || k == 
 // ObeysLimits reports whether the effect of an operation depends on the limits of its namespace.
 func ObeysLimits(op *metapb.Op) bool {
 	k := op.GetKind()
-	return isPut(k) || k == metapb.OpKind_UNDELETE || k == metapb.OpKind_UNDELETE_VERSIONS
+	return isPut(k) || k == metapb.OpKind_RENEW || k == metapb.OpKind_UNDELETE || k == metapb.OpKind_UNDELETE_VERSIONS
 }
 
 // validOptions reports whether an operation has the options that its kind needs, and only those that it can use.
@@ -88,18 +88,18 @@ func validOptions(op *metapb.Op) bool {
 	case o == nil:
 		return !onlyMetadata && !isImport(k)
 	case o.GetIgnoreMissing() && !namesVersions(k),
-		o.GetJson() && !addsVersion && k != metapb.OpKind_KEEP,
+		o.GetJson() && !addsVersion && !keepsVersion(k),
 		o.GetTtlS() != 0 && !ObeysLimits(op),
 		o.GetExpiresUs() != 0 && !ObeysLimits(op) && !isImport(k) && k != metapb.OpKind_KEEP,
 		o.GetExpiresUs() < 0,
-		hasDue(op) && !addsVersion && k != metapb.OpKind_KEEP && k != metapb.OpKind_SET_METADATA,
+		hasDue(op) && !addsVersion && !keepsVersion(k) && k != metapb.OpKind_SET_METADATA,
 		o.GetDueUs() < 0,
 		hasIfPlain(op) && !isPut(k),
 		hasIfUnchanged(op) && !HasKey(k),
 		changesLock(op) && k != metapb.OpKind_SET_LIMITS,
 		!validSync(op),
 		o.GetMetadata() == nil && onlyMetadata,
-		o.GetMetadata() != nil && !onlyMetadata && !addsVersion,
+		o.GetMetadata() != nil && !onlyMetadata && !addsVersion && k != metapb.OpKind_RENEW,
 		isImport(k) != (o.GetImported() != nil),
 		isImport(k) && !validImport(op):
 		return false

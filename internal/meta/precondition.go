@@ -124,6 +124,10 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 		if n := s.op.GetKeptVersion(); n <= row.GetPurgedTo() || n > row.GetLastVersion() {
 			return dsv.CodeVersionMismatch, nil
 		}
+	case metapb.OpKind_RENEW:
+		if !m.live(s) || s.op.GetKeptVersion() != row.GetLastVersion() {
+			return dsv.CodeVersionMismatch, nil
+		}
 	}
 	return "", nil
 }
@@ -132,7 +136,7 @@ func (m *machine) precondition(s *opState) (dsv.Code, error) {
 func (m *machine) checkExpectedVersion(s *opState) (dsv.Code, error) {
 	o, kind := s.op.GetOptions(), s.op.GetKind()
 	expectsLast := o != nil && o.IfLastVersion != nil
-	overwrites := kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_PUT
+	overwrites := kind == metapb.OpKind_UPDATE || kind == metapb.OpKind_PUT || kind == metapb.OpKind_RENEW
 	switch {
 	case !m.ifVersionHolds(s), expectsLast && o.GetIfLastVersion() != LastPublicNumber(s.secret.row), !m.ifUnchangedHolds(s):
 		return dsv.CodeVersionMismatch, nil

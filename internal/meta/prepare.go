@@ -91,6 +91,9 @@ func (p *Prepare) Void(c Config) string {
 		if hasPlainValues(op) && c.Level < PlainValuesLevel {
 			return VoidMalformed
 		}
+		if op.GetKind() == metapb.OpKind_RENEW && c.Level < RenewLevel {
+			return VoidMalformed
+		}
 		if hasIfPlain(op) && c.Level < IfPlainLevel {
 			return VoidMalformed
 		}
@@ -176,7 +179,8 @@ func validShape(op *metapb.Op) bool {
 	k := op.GetKind()
 	named := op.GetVersions()
 	switch {
-	case k < metapb.OpKind_CREATE || k > metapb.OpKind_IMPORT_AMEND,
+	case k < metapb.OpKind_CREATE || k > metapb.OpKind_RENEW,
+		op.KeepsDue != nil && k != metapb.OpKind_RENEW,
 		op.GetAll() != (k == metapb.OpKind_DESTROY && len(named) == 0),
 		len(named) > 0 && !namesVersions(k),
 		k == metapb.OpKind_PURGE && op.KnownVersion == nil:
@@ -187,7 +191,7 @@ func validShape(op *metapb.Op) bool {
 			return false
 		}
 	}
-	if k == metapb.OpKind_KEEP {
+	if keepsVersion(k) {
 		return op.GetRequestedKind() == metapb.OpKind_UPDATE || op.GetRequestedKind() == metapb.OpKind_PUT
 	}
 	return op.GetRequestedKind() == 0 && op.GetKeptVersion() == 0

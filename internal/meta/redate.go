@@ -216,6 +216,9 @@ func versionTimes(v *metapb.VersionRow) []*int64 {
 			times = append(times, &d.AtUs)
 		}
 	}
+	if v.RenewedUs != 0 {
+		times = append(times, &v.RenewedUs)
+	}
 	if v.Deleted != nil {
 		times = append(times, &v.Deleted.AtUs)
 	}

@@ -103,6 +103,9 @@ func (d *secretDates) expiryOf(v *storedVersion) int64 {
 	if expires%dsv.MicrosPerSecond == 0 {
 		return expires
 	}
+	if from := v.row.GetRenewedUs(); from > d.now && isTimeToLive(expires-from) {
+		return d.of(from) + expires - from
+	}
 	for _, iv := range slices.Backward(v.intervals) {
 		if from := iv.GetFromUs(); from > d.now && isTimeToLive(expires-from) {
 			return d.of(from) + expires - from

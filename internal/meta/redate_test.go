@@ -179,7 +179,7 @@ func futureRows(w *world) (found []string) {
 func TestRedatingKnowsEveryTime(t *testing.T) {
 	known := strings.Fields(`HeadRow.t_us HeadRow.last_append_us
 		SecretRow.boundary_us SecretRow.expires_us SecretRow.first_set_us SecretRow.last_set_us
-		VersionRow.requested_at_us VersionRow.expires_us Interval.from_us Interval.to_us Destruction.at_us Stamp.at_us Moved.at_us
+		VersionRow.requested_at_us VersionRow.expires_us VersionRow.renewed_us Interval.from_us Interval.to_us Destruction.at_us Stamp.at_us Moved.at_us
 		OpResult.valid_from_us OpResult.valid_to_us OpResult.expires_us Replaced.expires_us`)
 	notOfT := strings.Fields(`HeadRow.e_us HeadRow.cleared_us VersionRow.share_set_e_us
 		SecretRow.due_us VersionRow.due_us OpResult.due_us Replaced.due_us`)

@@ -9,30 +9,18 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Comparison says what must be equal for an update or put to be skipped as unchanged.
-type Comparison uint8
-
-// The comparisons.
-const (
-	CompareNothing Comparison = iota // the write is never skipped
-	CompareValue
-	CompareVersion // the value, its JSON mark, its expiry and any given due date are equal
-)
-
-// ComparisonOf returns the comparison of a single write.
-func ComparisonOf(op dsv.Op, m Meta) Comparison {
-	if op.Kind != dsv.OpUpdate && op.Kind != dsv.OpPut {
-		return CompareNothing
+// Comparable returns the indexes of the operations that make no version if their secrets have their values already.
+// Below meta.RenewLevel a batch has none, because an older gateway would take a lost round for its outcome.
+func (w *Write) Comparable(level uint32) (indexes []int) {
+	if len(w.Ops) > 1 && level < meta.RenewLevel {
+		return nil
 	}
-	for _, field := range optionsOf(op) {
-		if field.forces {
-			return CompareNothing
+	for i, op := range w.Ops {
+		if op.overwrites() && !op.Forced {
+			indexes = append(indexes, i)
 		}
 	}
-	if m.KeepSame {
-		return CompareValue
-	}
-	return CompareVersion
+	return indexes
 }
 
 // Current is the live version of a secret, as far as a comparison needs it.
@@ -55,48 +43,86 @@ func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 	}
 }
 
-// Unchanged reports whether the log would accept op, and the new version would be the same as v. value is the value of v.
-func (c Comparison) Unchanged(op Op, v Current, value dsv.Secret) bool {
-	conditionHolds := op.IfVersion == nil || *op.IfVersion == v.Public
-	if c == CompareNothing || !conditionHolds || value.Reveal() == nil || !value.Equal(op.Value) {
-		return false
+// Compare reports whether the live version v, which has the given value, can stand for the version that an operation
+// would make. If so, renews says whether the operation changes the dates of v or the metadata of its secret.
+//
+// A version keeps each property that the operation does not give. Only a new version can gain the JSON mark.
+func (w *Write) Compare(index int, v Current, value dsv.Secret, level uint32) (same, renews bool) {
+	op := w.Ops[index]
+	switch {
+	case !op.expects(v), value.Reveal() == nil, !value.Equal(op.Value):
+		return false, false
+	case w.KeepSame:
+		return true, false
+	case v.Limits.GetCasRequired() && len(op.expectedVersions()) == 0, op.Options.GetJson() && !v.JSON:
+		return false, false
+	case v.hasExpiryOf(op, time.Now(), level) && v.hasDueOf(op) && op.Options.GetMetadata() == nil:
+		return true, false
 	}
-	refused := v.Limits.GetCasRequired() && op.IfVersion == nil
-	due := op.Options.GetDueUs()
-	sameDue := due == 0 || due == v.Due // Writing the same value does not renew it, so its due date stays.
-	return c == CompareValue || v.hasExpiryOf(op, time.Now()) && !refused && sameDue && v.JSON == op.Options.GetJson()
+	return level >= meta.RenewLevel, level >= meta.RenewLevel
 }
 
-// An update of the same value renews a secret that has a time to live. Where that would destroy an older version, it
-// is left out if it gains less than maxRenewalGain and less than 1/renewalGainShare of that time.
+// expectedVersions returns the version numbers that the conditions of an operation name.
+func (op Op) expectedVersions() (numbers []uint64) {
+	if op.IfVersion != nil {
+		numbers = append(numbers, *op.IfVersion)
+	}
+	if op.Options != nil && op.Options.IfLastVersion != nil {
+		numbers = append(numbers, *op.Options.IfLastVersion)
+	}
+	return numbers
+}
+
+func (op Op) expects(v Current) bool {
+	return !slices.ContainsFunc(op.expectedVersions(), func(n uint64) bool { return n != v.Public })
+}
+
+// Below meta.RenewLevel, only a new version renews a time to live. Where that would destroy an older version, it is left
+// out if it gains less than maxRenewalGain and less than 1/renewalGainShare of that time.
 const (
 	maxRenewalGain   = time.Minute
 	renewalGainShare = 100
 )
 
-// hasExpiryOf reports whether a version that op writes now would expire when v does.
-func (v Current) hasExpiryOf(op Op, now time.Time) bool {
+// hasExpiryOf reports whether v needs no other expiry if op stores its value again now.
+func (v Current) hasExpiryOf(op Op, now time.Time, level uint32) bool {
 	ttl := time.Duration(v.Limits.GetTtlS()) * time.Second
 	switch given := op.Options.GetExpiresUs(); {
+	case op.Options.GetTtlS() != 0:
+		return false
 	case given != 0 && (ttl == 0 || given <= now.Add(ttl).UnixMicro()):
 		return v.Expires == given
 	case ttl == 0:
-		return v.Expires == 0
+		return true
 	}
 	gain := now.Add(ttl).Sub(time.UnixMicro(v.Expires))
-	return meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)
+	return level < meta.RenewLevel && meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)
 }
 
-// NeedsLog reports whether the write must go to the log even if it is unchanged. Only the log stores the result under
-// an idempotency key, and checks if_unchanged_since.
+// hasDueOf reports whether v needs no other due date if op stores its value again.
+func (v Current) hasDueOf(op Op) bool {
+	due := op.Options.GetDueUs()
+	return due == 0 || due == v.Due || op.DueIsDefault && v.Due != 0
+}
+
+// NeedsLog reports whether a write of one operation must go to the log even if it changes nothing. Only the log stores
+// the result under an idempotency key, and checks preconditions and if_unchanged_since.
 func (w *Write) NeedsLog() bool {
 	o := w.Ops[0].Options
-	return w.IdempotencyKey != "" || o != nil && o.IfUnchangedSince != nil
+	return w.IdempotencyKey != "" || len(w.Checks) > 0 || o != nil && o.IfUnchangedSince != nil
 }
 
-// UnchangedResult returns the result of an unchanged write that does not need the log. version is a public number.
-func (w *Write) UnchangedResult(version uint64, position dsv.Position) []dsv.Written {
-	return []dsv.Written{{Namespace: w.NS.String(), Key: w.Ops[0].Key.String(), Version: version, Unchanged: true, Position: position}}
+// UnchangedResult returns the result of a write that changes nothing, and does not need the log.
+func (w *Write) UnchangedResult(found Observation) []dsv.Written {
+	return []dsv.Written{{
+		Namespace: w.NS.String(),
+		Key:       w.Ops[0].Key.String(),
+		Version:   found.Live,
+		Expires:   dsv.TimeOf(found.Same.Expires),
+		Due:       dsv.TimeOf(found.Same.Due),
+		Unchanged: true,
+		Position:  found.Position,
+	}}
 }
 
 // CheckReplay returns nil if w repeats first, the transaction stored under its idempotency key, and so gets the same

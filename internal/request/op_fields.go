@@ -18,9 +18,6 @@ type opField struct {
 	kinds []dsv.OpKind      // the operations that take it; nil where each protocol checks that itself
 	inEnv bool              // the value of an enc() in a .env file may have it
 
-	// forces means that a write with the option is made even if its value is already current.
-	forces bool
-
 	// toLog sets the option in the log's form. It is nil for a field that Op has itself, or that is not written to the log.
 	toLog func(*metapb.OpOptions, callerOp)
 }
@@ -42,11 +39,10 @@ var opFields = []opField{
 	{name: "all", given: func(op dsv.Op) bool { return op.All }},
 	{name: "if_version", given: func(op dsv.Op) bool { return op.IfVersion != nil }, inEnv: true},
 	{
-		name:   "if_last_version",
-		given:  func(op dsv.Op) bool { return op.IfLastVersion != nil },
-		kinds:  allWrites,
-		forces: true,
-		toLog:  func(o *metapb.OpOptions, op callerOp) { o.IfLastVersion = op.IfLastVersion },
+		name:  "if_last_version",
+		given: func(op dsv.Op) bool { return op.IfLastVersion != nil },
+		kinds: allWrites,
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.IfLastVersion = op.IfLastVersion },
 	},
 	{
 		name:  "if_unchanged_since",
@@ -86,10 +82,9 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, _ callerOp) { o.Json = true },
 	},
 	{
-		name:   "force",
-		given:  func(op dsv.Op) bool { return op.Force },
-		kinds:  putsAnd(),
-		forces: true,
+		name:  "force",
+		given: func(op dsv.Op) bool { return op.Force },
+		kinds: putsAnd(),
 	},
 	{
 		name:  "expires",
@@ -99,11 +94,10 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, op callerOp) { o.ExpiresUs = Micros(op.Expires.Time) },
 	},
 	{
-		name:   "ttl_seconds",
-		given:  func(op dsv.Op) bool { return op.TTLSeconds != 0 },
-		kinds:  putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions),
-		forces: true,
-		toLog:  func(o *metapb.OpOptions, op callerOp) { o.TtlS = uint32(op.TTLSeconds) },
+		name:  "ttl_seconds",
+		given: func(op dsv.Op) bool { return op.TTLSeconds != 0 },
+		kinds: putsAnd(dsv.OpUndelete, dsv.OpUndeleteVersions),
+		toLog: func(o *metapb.OpOptions, op callerOp) { o.TtlS = uint32(op.TTLSeconds) },
 	},
 	{
 		name:  "due",
@@ -113,11 +107,10 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, op callerOp) { o.DueUs = new(Micros(op.Due.Time)) },
 	},
 	{
-		name:   "metadata",
-		given:  func(op dsv.Op) bool { return op.Metadata != nil },
-		kinds:  putsAnd(dsv.OpImport, dsv.OpSetMetadata),
-		inEnv:  true,
-		forces: true,
+		name:  "metadata",
+		given: func(op dsv.Op) bool { return op.Metadata != nil },
+		kinds: putsAnd(dsv.OpImport, dsv.OpSetMetadata),
+		inEnv: true,
 		toLog: func(o *metapb.OpOptions, op callerOp) {
 			o.Metadata = op.author.logMetadata(dsv.Path{NS: op.ns, Key: op.Key}, *op.Metadata)
 			if due := op.Metadata.Due; due != nil {

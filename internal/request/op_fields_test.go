@@ -40,7 +40,7 @@ func TestEachFieldOfAnOpHasARow(t *testing.T) {
 		t.Errorf("dsv.Op has %d fields, and opFields %d rows", len(fields), len(opFields))
 	}
 	var s Author
-	plain := s.logOp(dsv.Namespace{}, dsv.Op{})
+	plain := s.logOp(dsv.Namespace{}, dsv.Op{}, Meta{})
 	for i, field := range fields {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		if name == "-" {
@@ -57,9 +57,9 @@ func TestEachFieldOfAnOpHasARow(t *testing.T) {
 		if given := lists.Map(optionsOf(op), func(f opField) string { return f.name }); !slices.Equal(given, []string{name}) {
 			t.Errorf("an operation with %s counts as one with %q", name, given)
 		}
-		logged := !reflect.DeepEqual(s.logOp(dsv.Namespace{}, op), plain)
-		if want := name != "version" && name != "force"; logged != want {
-			t.Errorf("the log gets %s: %v, want %v", name, logged, want)
+		logged := !reflect.DeepEqual(s.logOp(dsv.Namespace{}, op, Meta{}), plain)
+		if want := name != "version"; logged != want {
+			t.Errorf("the transaction gets %s: %v, want %v", name, logged, want)
 		}
 	}
 }

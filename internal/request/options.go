@@ -199,15 +199,22 @@ func logKind(op dsv.Op) metapb.OpKind {
 }
 
 // logOp converts a checked operation to its form in a transaction.
-func (a Author) logOp(ns dsv.Namespace, op dsv.Op) Op {
+func (a Author) logOp(ns dsv.Namespace, op dsv.Op, m Meta) Op {
+	isMirror := op.SyncMark != "" // It must have the dates of its source, or the next step would change them.
+	dueIsDefault := op.HasValue() && op.Due.IsZero() && !isMirror && !m.Undated
+	if dueIsDefault {
+		op.Due = CertificateExpiry(op.Value)
+	}
 	return Op{
-		Kind:      logKind(op),
-		Key:       op.Key,
-		Value:     op.Value,
-		IfVersion: op.IfVersion,
-		All:       op.All,
-		Versions:  op.Versions,
-		Options:   a.logOptions(ns, op),
+		Kind:         logKind(op),
+		Key:          op.Key,
+		Value:        op.Value,
+		IfVersion:    op.IfVersion,
+		All:          op.All,
+		Versions:     op.Versions,
+		Options:      a.logOptions(ns, op),
+		Forced:       op.Force,
+		DueIsDefault: dueIsDefault,
 	}
 }
 

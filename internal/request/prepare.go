@@ -87,6 +87,9 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis B
 			RequestedKind: o.RequestedKind,
 			Options:       o.Options,
 		}
+		if o.Kind == metapb.OpKind_RENEW && o.DueIsDefault {
+			op.KeepsDue = new(true)
+		}
 		if o.needsKnownVersion(conf.Level) {
 			op.KnownVersion = new(basis.Known[i])
 		}

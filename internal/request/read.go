@@ -18,7 +18,8 @@ type ReadQuery struct {
 // ReadResult is the result of a ReadQuery. Err, if set, is a 404 or 410.
 type ReadResult struct {
 	dsv.Found
-	Err error
+	Err   error
+	Level uint32 // the format level that is active for the secret
 }
 
 // QueriesOf returns the queries for a batch of gets.

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -37,12 +40,13 @@ type Observation struct {
 	Compared bool
 	Live     uint64   // the public number of the version that was compared, or 0 if none is live
 	Same     *Current // that version, if the update would only duplicate it; a lost value is never the same
+	Renews   bool     // the update changes the dates of Same, or the metadata of its secret
 	Position dsv.Position
 
 	Pending   bool // an undecided write may change the secret, or a dishonest holder may have hidden one
 	Undecided bool // Pending is set because of a write, which will be decided or expire
 	MayRemove bool // such a write may do more than add a version
-	Confirmed bool // the log has confirmed that Same is the newest version
+	Confirmed bool // the log has confirmed that Same is the newest version; never with Renews, or in a batch
 }
 
 // inDoubt reports whether the update has found its own value, and must wait for the verdict of an undecided write.
@@ -91,8 +95,28 @@ func ReadToCompare(
 	}
 }
 
-// Update takes an update or put through its rounds. In each round, the value is compared with the live version, and the
-// write gets a check that this version is still live. If another write has overtaken it, the log rejects it, and the
+// maxConcurrentCompares bounds the reads of one batch that are under way at once.
+const maxConcurrentCompares = 16
+
+// ObserveEach calls observe for the operations with the given indexes, and puts the results into found.
+func ObserveEach(ctx context.Context, indexes []int, found []Observation, observe func(context.Context, int) (Observation, error)) (err error) {
+	if len(indexes) == 1 {
+		found[indexes[0]], err = observe(ctx, indexes[0])
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentCompares)
+	for _, i := range indexes {
+		group.Go(func() (err error) {
+			found[i], err = observe(ctx, i)
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// Update takes a write through its rounds. In each round, the value of each update or put is compared with the live version,
+// and the write gets a check that this version is still live. If another write has overtaken it, the log rejects it, and the
 // next round compares again. So identical updates make one version, although the log never sees a value.
 // Below meta.UpdateCheckLevel the write gets no check, so there is only one round.
 //
@@ -100,8 +124,8 @@ func ReadToCompare(
 type Update struct {
 	overtakes int // the rounds that were lost
 
-	// These are the versions that the first round, the latest round, and the latest lost round have compared.
-	first, latest, rejected uint64
+	// These are the versions that the first round, the latest round, and the latest lost round have compared, by operation.
+	first, latest, rejected []uint64
 }
 
 // Overtaken notes that the log has rejected the write that Plan has returned last.
@@ -113,39 +137,51 @@ func (u *Update) Overtaken() {
 // Repeats reports whether the update has been overtaken before.
 func (u *Update) Repeats() bool { return u.overtakes > 0 }
 
-// Contended reports whether other values keep overtaking the update, so that it may be written without a check. That
+// Contended reports whether other values keep overtaking an operation, so that it may be written without a check. That
 // is allowed only where writes destroy no old versions.
-func (u *Update) Contended(found Observation) bool {
+func (u *Update) Contended(index int, found Observation) bool {
 	differs := found.Compared && found.Same == nil
-	return differs && u.Repeats() && (u.overtakes >= maxOvertakes || found.Live >= u.first+maxOvertakes)
+	return differs && u.Repeats() && (u.overtakes >= maxOvertakes || found.Live >= u.first[index]+maxOvertakes)
 }
 
-// Plan returns the transaction that w needs after an observation, or nil if it needs none. For a value that is current
-// already, that is a KEEP, which stores only its result.
-func (u *Update) Plan(w Write, found Observation, level uint32) *Write {
-	// If the log has rejected a check of this very state, its clock disagrees with the observer's about an expiry.
-	disputed := u.Repeats() && found.Live == u.rejected
-	if !u.Repeats() {
-		u.first = found.Live
-	}
-	u.latest = found.Live
+// Plan returns the transaction that w needs after an observation of each operation, or nil if it needs none. A value that
+// is current already becomes a RENEW, or a KEEP, which stores only its result.
+func (u *Update) Plan(w Write, found []Observation, level uint32) *Write {
+	u.note(lists.Map(found, func(o Observation) uint64 { return o.Live }))
 
-	op := w.Ops[0]
+	// If the log has rejected a check of this very state, its clock disagrees with the observer's about an expiry.
+	disputed := u.Repeats() && slices.Equal(u.latest, u.rejected)
 	switch {
-	case found.Confirmed && !w.NeedsLog():
+	case found[0].Confirmed && !w.NeedsLog():
 		return nil
-	case found.Confirmed:
-		w.Ops = keep(op, found.Same)
+	case found[0].Confirmed:
+		w.Ops = []Op{w.Ops[0].withoutVersion(found[0])}
 		return &w
-	case !found.Compared, disputed, level < meta.UpdateCheckLevel:
+	case disputed, level < meta.UpdateCheckLevel:
 		return &w
-	case found.Same != nil:
-		w.Ops = keep(op, found.Same)
 	}
-	if checksItself := op.IfVersion != nil && *op.IfVersion == found.Live; !checksItself {
-		w.Checks = []*metapb.Check{{Key: op.Key.String(), Version: found.Live}}
+	preconditions := w.Checks
+	w.Ops = slices.Clone(w.Ops)
+	w.Checks = slices.Clip(w.Checks)
+	for i, op := range w.Ops {
+		if found[i].Same != nil {
+			w.Ops[i] = op.withoutVersion(found[i])
+		}
+		checksItself := op.IfVersion != nil && *op.IfVersion == found[i].Live ||
+			slices.ContainsFunc(preconditions, func(c *metapb.Check) bool { return c.GetKey() == op.Key.String() && c.GetVersion() == found[i].Live })
+		if needsCheck := found[i].Compared && !checksItself; needsCheck {
+			w.Checks = append(w.Checks, &metapb.Check{Key: op.Key.String(), Version: found[i].Live})
+		}
 	}
 	return &w
+}
+
+// note records the versions that a round has compared.
+func (u *Update) note(live []uint64) {
+	if !u.Repeats() {
+		u.first = live
+	}
+	u.latest = live
 }
 
 // Link is a write in a chain: an update that has a check, and whose successor is compared with it in memory.
@@ -156,40 +192,54 @@ type Link struct {
 
 // MayChain reports whether w is an update that may be a Link. A condition of the caller would often fail, and take the
 // rest of the chain along.
-func (w *Write) MayChain() bool { return w.isUpdate() && !w.Ops[0].hasCondition() }
+func (w *Write) MayChain() bool { return w.IsSingleUpdate() && !w.Ops[0].hasCondition() }
 
 // Follow is Plan for an update whose value differs from that of an undecided write. The check names that write, since
 // another could make a version of the same number.
 func (u *Update) Follow(w Write, before Link) *Write {
-	u.latest = math.MaxUint64 // It has observed no state, so its rejection disputes none.
+	u.note([]uint64{math.MaxInt64}) // It has observed no state, so its rejection disputes none.
 	set := dsv.ShareSet{Tx: before.Tx}
 	w.Checks = []*metapb.Check{{Key: w.Ops[0].Key.String(), Version: before.Version, ShareSet: set.Bytes()}}
 	return &w
 }
 
-func keep(op Op, same *Current) []Op {
-	return []Op{{
+// withoutVersion returns the operation that takes the place of op, whose value is current already.
+func (op Op) withoutVersion(found Observation) Op {
+	out := Op{
 		Kind:          metapb.OpKind_KEEP,
 		RequestedKind: op.Kind,
 		Key:           op.Key,
 		IfVersion:     op.IfVersion,
-		Version:       same.Number,
+		Version:       found.Same.Number,
 		Options:       op.Options,
-	}}
+	}
+	if found.Renews {
+		out.Kind = metapb.OpKind_RENEW
+		out.DueIsDefault = op.DueIsDefault
+	}
+	return out
 }
 
-// WasOvertaken reports whether a transaction was a round of w that the log has rejected for what Plan adds: the
-// check, or a KEEP whose version was purged meanwhile. Such a rejection is not the outcome of w.
+// WasOvertaken reports whether a transaction was a round of w that the log has rejected for what Plan adds: a
+// check, or a KEEP or RENEW whose version has gone meanwhile. Such a rejection is not the outcome of w.
 func (w *Write) WasOvertaken(st meta.TxStatus) bool {
-	if !w.isUpdate() || len(w.Checks) > 0 || st.State != meta.TxRejected || st.Code != dsv.CodeVersionMismatch {
+	isMismatch := st.State == meta.TxRejected && st.Code == dsv.CodeVersionMismatch
+	if !isMismatch || len(w.Checks) > 0 || st.FailedOp > len(w.Ops) || !slices.ContainsFunc(w.Ops, Op.overwrites) {
 		return false
 	}
-	sameRequest := w.IdempotencyKey == "" || slices.EqualFunc(st.Shapes, w.Ops, sameShape)
-	return sameRequest && (st.FailedOp == 0 || !w.Ops[0].hasCondition())
+	if w.IdempotencyKey != "" && !slices.EqualFunc(st.Shapes, w.Ops, sameShape) {
+		return false
+	}
+	return st.FailedOp == 0 || w.Ops[st.FailedOp-1].overwrites() && !w.Ops[st.FailedOp-1].hasCondition()
 }
 
-func (w *Write) isUpdate() bool {
-	return len(w.Ops) == 1 && (w.Ops[0].Kind == metapb.OpKind_UPDATE || w.Ops[0].Kind == metapb.OpKind_PUT)
+// IsSingleUpdate reports whether w is one update or put, without preconditions.
+func (w *Write) IsSingleUpdate() bool {
+	return len(w.Ops) == 1 && w.Ops[0].overwrites() && len(w.Checks) == 0
+}
+
+func (op Op) overwrites() bool {
+	return op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT
 }
 
 // hasCondition reports whether the caller has given the operation a condition that fails with a version mismatch.

@@ -26,8 +26,11 @@ type Meta struct {
 	// ignored at format level 1.
 	Preconditions []Precondition
 
-	// KeepSame leaves a current version with the same value as it is, even if it has or would get an expiry.
+	// KeepSame leaves a current version with the same value as it is, even if a limit would renew its expiry.
 	KeepSame bool
+
+	// Undated leaves certificates without their due dates, for a cluster below meta.DueLevel.
+	Undated bool
 }
 
 // Precondition says which version of a secret is live. Version 0 says that none is.
@@ -53,9 +56,17 @@ type Op struct {
 	IfVersion     *uint64
 	All           bool
 	Versions      []uint64
-	Version       uint64        // for KEEP: the version that stays
-	RequestedKind metapb.OpKind // for KEEP: the kind that the caller requested
+	Version       uint64        // for KEEP and RENEW: the version that stays
+	RequestedKind metapb.OpKind // for KEEP and RENEW: the kind that the caller requested
 	Options       *metapb.OpOptions
+	Forced        bool // it makes a version even if its value is current already
+	DueIsDefault  bool // its due date is that of a certificate in its value, and not the caller's
+}
+
+// GivesDatesOrMetadata reports whether the caller has given the operation an expiry, a due date, labels or limits.
+func (op Op) GivesDatesOrMetadata() bool {
+	o := op.Options
+	return o.GetExpiresUs() != 0 || o.GetTtlS() != 0 || o.GetDueUs() != 0 && !op.DueIsDefault || o.GetMetadata() != nil
 }
 
 // Write is one transaction in one namespace. All its operations take effect or none.
@@ -68,6 +79,7 @@ type Write struct {
 	RequestID      string
 	IdempotencyKey string // see ScopedKey
 	RequestedAt    time.Time
+	KeepSame       bool // as in Meta
 }
 
 // Author is the caller of a write.
@@ -80,14 +92,15 @@ type Author struct {
 	MayDestroy func(dsv.Path) bool
 }
 
-// NewWrite returns the transaction of checked operations.
+// NewWrite returns the transaction of checked operations. Every write of a value passes it, at a gateway or in an
+// end-to-end client, so it also gives certificates their due dates.
 func NewWrite(by Author, ns dsv.Namespace, ops []dsv.Op, m Meta) Write {
 	if m.RequestedAt.IsZero() {
 		m.RequestedAt = time.Now()
 	}
 	return Write{
 		NS:  ns,
-		Ops: lists.Map(ops, func(op dsv.Op) Op { return by.logOp(ns, op) }),
+		Ops: lists.Map(ops, func(op dsv.Op) Op { return by.logOp(ns, op, m) }),
 		Checks: lists.Map(m.Preconditions, func(p Precondition) *metapb.Check {
 			return &metapb.Check{Key: p.Key.String(), Version: p.Version}
 		}),
@@ -96,6 +109,7 @@ func NewWrite(by Author, ns dsv.Namespace, ops []dsv.Op, m Meta) Write {
 		RequestID:      m.RequestID,
 		IdempotencyKey: ScopedKey(by.Chain, m.IdempotencyKey),
 		RequestedAt:    m.RequestedAt,
+		KeepSame:       m.KeepSame,
 	}
 }
 

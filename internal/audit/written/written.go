@@ -20,7 +20,7 @@ func MayHaveStored(e dsv.AuditFacts) bool {
 	switch {
 	case e.Operation == dsv.AuditRequest: // The last sum of a caller who is over its budget has lost the operation.
 		return e.Summed && e.Namespace == "" && e.Caller != "" && e.Outcome == dsv.AuditOK
-	case e.Detail == "unchanged":
+	case e.Detail == "unchanged", e.Detail == "renewed":
 		return false
 	}
 	return e.Outcome == dsv.AuditOK || e.Outcome == string(dsv.CodeOutcomeUnknown)

@@ -217,7 +217,6 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 				return err
 			}
 		}
-		op.Due = lifetime.CertificateExpiry(op.Value)
 		ops = append(ops, op)
 	}
 	if len(faults) > 0 {

@@ -1,5 +1,4 @@
-// Package lifetime handles expiries and due dates for all commands that write a value.
-// It takes the due date from a certificate, and reports the dates that the new version no longer has.
+// Package lifetime reports, for all commands that write a value, the expiries and due dates that a new version lacks.
 package lifetime
 
 import (
@@ -31,23 +30,23 @@ func ReportDropped(note output.NoteFunc, name string, w dsv.Written) {
 	}
 }
 
-// IsDueUnsupported reports whether a request has failed because the cluster is too old for due dates.
-func IsDueUnsupported(err error) bool {
+// isDueUnsupported reports whether a request has failed because the cluster is too old for due dates.
+func isDueUnsupported(err error) bool {
 	return dsv.KindOf(err) == dsv.KindInvalid && dsv.AsError(err).Field == "due"
 }
 
-// NoDueDatesWarning is the warning for values that are stored without their due dates after [IsDueUnsupported].
-const NoDueDatesWarning = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
+// noDueDatesWarning is the warning for values that are stored without their due dates after isDueUnsupported.
+const noDueDatesWarning = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
 
 // Env calls [client.Client.Env], and reports the dates that the stored values have dropped.
 // If the cluster has no due dates, it stores the values without them.
 func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, q dsv.EnvRequest) (dsv.Env, error) {
 	got, err := c.Env(ctx, ns, q, nil)
-	if IsDueUnsupported(err) {
+	if isDueUnsupported(err) {
 		q.Values = withoutDue(q.Values)
 		got, err = c.Env(ctx, ns, q, nil)
 		if err == nil && !q.DryRun {
-			note(NoDueDatesWarning)
+			note(noDueDatesWarning)
 		}
 	}
 	reported := map[string]bool{}
@@ -63,14 +62,9 @@ func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Nam
 	return got, err
 }
 
-// Batch is like Env, for [client.Client.Batch].
+// Batch calls [client.Client.Batch], and reports the dates that the stored values have dropped.
 func Batch(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, ops []dsv.Op) error {
 	got, err := c.Batch(ctx, ns, ops, nil)
-	if IsDueUnsupported(err) {
-		if got, err = c.Batch(ctx, ns, withoutDue(ops), nil); err == nil {
-			note(NoDueDatesWarning)
-		}
-	}
 	for i, w := range got.Written {
 		reportWrite(note, ns, ops[i], w)
 	}

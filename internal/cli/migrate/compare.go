@@ -93,6 +93,9 @@ func differsIn(want Version, got dsv.Version) string {
 // differsInMarks compares what only a Cluster knows of each version.
 func differsInMarks(want Version, got dsv.Version) string {
 	want.Expires = got.Expires // differsIn compares the expiry, for every source.
+	if want.Due.IsZero() {     // A certificate without a date gets one when it is stored.
+		want.Due = got.Due
+	}
 	return want.Difference(carried.OfVersion(got))
 }
 

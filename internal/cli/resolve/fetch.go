@@ -34,7 +34,7 @@ func (s *Scope) Fetch(
 	refs = lists.Map(refs, s.withLayer)
 	q.Text, q.At, q.Consistency, q.Update = dotenv.ReferencesOnly(refs), s.At, s.Consistency, s.Update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
-		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key], Due: lifetime.CertificateExpiry(st.Value)}
+		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key]}
 	})
 	got, err := lifetime.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
 	switch failed := dsv.AsError(err); {

@@ -109,6 +109,7 @@ func (j *job) publish(ctx context.Context, last currentVersion, value dsv.Secret
 		bare = ifVersion(last.Version)
 	}
 	marked := *bare
+	marked.Force = true
 	marked.JSON = isJSON
 	marked.IfLastVersion = &last.Version
 	dated := marked

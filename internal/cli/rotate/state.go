@@ -132,6 +132,7 @@ func (j *job) storeRecord(ctx context.Context, s *state, r rotationRecord) error
 	defer value.Wipe()
 	bare := *ifVersion(s.stored.Version)
 	labeled := bare
+	labeled.Force = true // The next version number shuts out the other workers.
 	labeled.Metadata = attachment.Under(j.root())
 	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
 	written, err := unchanged.Write(s.stored.Position, labeled, put)

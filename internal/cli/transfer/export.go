@@ -13,11 +13,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/secretfile"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // Encode returns the secrets as one object of JSON or YAML, which [Importer.ReadFile] reads back.
@@ -92,7 +92,7 @@ func (all Secrets) CountDated(attrs map[string]Attributes) (count int) {
 	for name, value := range all {
 		with := attrs[name]
 		ownExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0
-		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(lifetime.CertificateExpiry(value).Time) {
+		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(request.CertificateExpiry(value).Time) {
 			count++
 		}
 	}

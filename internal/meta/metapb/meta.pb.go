@@ -95,6 +95,7 @@ const (
 	OpKind_IMPORT_DESTROYED  OpKind = 14
 	OpKind_SET_MOUNT         OpKind = 15 // from level 6 on. It has no key, and stands alone; its namespace is the first segment of the mount
 	OpKind_IMPORT_AMEND      OpKind = 16 // from level 6 on: what has become of an imported version at its source
+	OpKind_RENEW             OpKind = 17 // from level 9 on: a KEEP that gives the live version the dates, and its secret the metadata, of the request
 )
 
 // Enum value maps for OpKind.
@@ -117,6 +118,7 @@ var (
 		14: "IMPORT_DESTROYED",
 		15: "SET_MOUNT",
 		16: "IMPORT_AMEND",
+		17: "RENEW",
 	}
 	OpKind_value = map[string]int32{
 		"OP_KIND_UNSPECIFIED": 0,
@@ -136,6 +138,7 @@ var (
 		"IMPORT_DESTROYED":    14,
 		"SET_MOUNT":           15,
 		"IMPORT_AMEND":        16,
+		"RENEW":               17,
 	}
 )
 
@@ -1260,10 +1263,11 @@ type Op struct {
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY, DELETE_VERSIONS, UNDELETE_VERSIONS: these, ascending
 	Digests       [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`                             // SHA-256 of each shard, rank order; n of them, or none for a marker
 	PaddedSize    uint32                 `protobuf:"varint,7,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
-	RequestedKind OpKind                 `protobuf:"varint,8,opt,name=requested_kind,json=requestedKind,proto3,enum=dsv.meta.v1.OpKind" json:"requested_kind,omitempty"` // KEEP: what the caller asked for, UPDATE or PUT
-	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`                               // KEEP: the version that has the value
+	RequestedKind OpKind                 `protobuf:"varint,8,opt,name=requested_kind,json=requestedKind,proto3,enum=dsv.meta.v1.OpKind" json:"requested_kind,omitempty"` // KEEP, RENEW: what the caller asked for, UPDATE or PUT
+	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`                               // KEEP, RENEW: the version that has the value
 	KnownVersion  *uint64                `protobuf:"varint,10,opt,name=known_version,json=knownVersion,proto3,oneof" json:"known_version,omitempty"`                     // DESTROY, from level 3 on: the last version that its gateway knew of
 	Options       *OpOptions             `protobuf:"bytes,11,opt,name=options,proto3" json:"options,omitempty"`                                                          // from level 4 on
+	KeepsDue      *bool                  `protobuf:"varint,12,opt,name=keeps_due,json=keepsDue,proto3,oneof" json:"keeps_due,omitempty"`                                 // RENEW: due_us is only for a version that has no due date
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1373,6 +1377,13 @@ func (x *Op) GetOptions() *OpOptions {
 		return x.Options
 	}
 	return nil
+}
+
+func (x *Op) GetKeepsDue() bool {
+	if x != nil && x.KeepsDue != nil {
+		return *x.KeepsDue
+	}
+	return false
 }
 
 type OpOptions struct {
@@ -4150,6 +4161,7 @@ type VersionRow struct {
 	DueUs         int64    `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`                    // from level 6 on
 	Moved         *Moved   `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`                                  // from level 6 on: when this one was the last
 	Exposure      Exposure `protobuf:"varint,21,opt,name=exposure,proto3,enum=dsv.meta.v1.Exposure" json:"exposure,omitempty"` // from level 7 on
+	RenewedUs     int64    `protobuf:"varint,22,opt,name=renewed_us,json=renewedUs,proto3" json:"renewed_us,omitempty"`        // from level 9 on: when a RENEW has last set expires_us
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4324,6 +4336,13 @@ func (x *VersionRow) GetExposure() Exposure {
 	return Exposure_EXPOSURE_UNSPECIFIED
 }
 
+func (x *VersionRow) GetRenewedUs() int64 {
+	if x != nil {
+		return x.RenewedUs
+	}
+	return 0
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -4425,7 +4444,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12 \n" +
 	"\tshare_set\x18\x03 \x01(\fH\x00R\bshareSet\x88\x01\x01B\f\n" +
 	"\n" +
-	"_share_set\"\xa8\x03\n" +
+	"_share_set\"\xd8\x03\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -4440,9 +4459,12 @@ const file_meta_proto_rawDesc = "" +
 	"\fkept_version\x18\t \x01(\x04R\vkeptVersion\x12(\n" +
 	"\rknown_version\x18\n" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
-	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptionsB\r\n" +
+	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptions\x12 \n" +
+	"\tkeeps_due\x18\f \x01(\bH\x02R\bkeepsDue\x88\x01\x01B\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_version\"\xba\x04\n" +
+	"\x0e_known_versionB\f\n" +
+	"\n" +
+	"_keeps_due\"\xba\x04\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +
@@ -4707,7 +4729,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tMountsRow\x12%\n" +
 	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
-	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\x82\x06\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xa1\x06\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -4732,11 +4754,13 @@ const file_meta_proto_rawDesc = "" +
 	"\bimported\x18\x12 \x01(\v2\x12.dsv.meta.v1.StampR\bimported\x12\x15\n" +
 	"\x06due_us\x18\x13 \x01(\x03R\x05dueUs\x12(\n" +
 	"\x05moved\x18\x14 \x01(\v2\x12.dsv.meta.v1.MovedR\x05moved\x121\n" +
-	"\bexposure\x18\x15 \x01(\x0e2\x15.dsv.meta.v1.ExposureR\bexposure*8\n" +
+	"\bexposure\x18\x15 \x01(\x0e2\x15.dsv.meta.v1.ExposureR\bexposure\x12\x1d\n" +
+	"\n" +
+	"renewed_us\x18\x16 \x01(\x03R\trenewedUs*8\n" +
 	"\bExposure\x12\x18\n" +
 	"\x14EXPOSURE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NEAR\x10\x01\x12\b\n" +
-	"\x04READ\x10\x02*\x8f\x02\n" +
+	"\x04READ\x10\x02*\x9a\x02\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -4760,7 +4784,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x06IMPORT\x10\r\x12\x14\n" +
 	"\x10IMPORT_DESTROYED\x10\x0e\x12\r\n" +
 	"\tSET_MOUNT\x10\x0f\x12\x10\n" +
-	"\fIMPORT_AMEND\x10\x10*@\n" +
+	"\fIMPORT_AMEND\x10\x10\x12\t\n" +
+	"\x05RENEW\x10\x11*@\n" +
 	"\aTxState\x12\x18\n" +
 	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tCOMMITTED\x10\x01\x12\f\n" +

@@ -59,7 +59,7 @@ func TestAnAttachedRecordTakesTheRightToItsSecret(t *testing.T) {
 		for _, op := range []dsv.Op{
 			{Kind: dsv.OpSetMetadata, Metadata: &dsv.MetadataChange{Labels: removal}},
 			{Kind: dsv.OpSetMetadata, Metadata: attachment.Under("rotation/app")},
-			{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v")), Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
+			{Kind: dsv.OpPut, Value: dsv.SecretOf([]byte("v")), Force: true, Metadata: &dsv.MetadataChange{ReplaceLabels: true}},
 		} {
 			if err := changeRotationRecord(n, outsider, op); dsv.CodeOf(err) != dsv.CodeLocked {
 				t.Errorf("%+v: %v", op.Metadata, err)

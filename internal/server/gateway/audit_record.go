@@ -115,6 +115,8 @@ func (s *Session) auditWrites(req *txn.Request, written []dsv.Written, err error
 			e.Detail = "all versions"
 		case len(op.Versions) > 0:
 			e.Detail = fmt.Sprint("versions ", op.Versions)
+		case i < len(written) && written[i].Unchanged && op.GivesDatesOrMetadata():
+			e.Detail = "renewed"
 		case i < len(written) && written[i].Unchanged:
 			e.Detail = "unchanged"
 		}

@@ -12,6 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -101,6 +103,9 @@ func (sec *Secrets) WriteEntry(
 		if hasPlain && form.isPlain || beginsPlain {
 			try.Value, try.JSON = plain.Value, false
 		}
+		if try, err = sec.withDatesOfSameValue(ctx, s, path, try); err != nil {
+			return dsv.Written{}, false, err
+		}
 		if beginsPlain && op.IfUnchangedSince == "" { // The condition on the form would also hold for an object.
 			try.IfUnchangedSince = dsv.Position{Partition: p, Offset: offset}.String()
 		}
@@ -109,7 +114,7 @@ func (sec *Secrets) WriteEntry(
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(form.isPlain)
 		}
-		written, _, refusal := sec.runAudited(ctx, s, req, request.CompareNothing)
+		written, _, refusal := sec.runAudited(ctx, s, req)
 		if refusal == nil {
 			return written[0], form.isPlain, nil
 		}
@@ -123,6 +128,29 @@ func (sec *Secrets) WriteEntry(
 			return dsv.Written{}, false, cmp.Or(err, refusal)
 		}
 	}
+}
+
+// withDatesOfSameValue gives a write the dates of the live version, if that has the same value and the caller may read
+// it. Vault's clients expect a new version from every write, and have no way to repeat its dates.
+func (sec *Secrets) withDatesOfSameValue(ctx context.Context, s *Session, path dsv.Path, op dsv.Op) (dsv.Op, error) {
+	live, err := replica.Read(sec.db, func(tx store.Txn) (meta.Version, error) {
+		v, _, err := meta.Newest(tx, sec.partitions.PartitionOf(path.NS), path)
+		return v.At(time.Now().UnixMicro()), err
+	})
+	hasDates := live.Expires != 0 || live.Due != 0
+	if err != nil || !hasDates || !live.Live() || live.PaddedSize != shard.PaddedSize(op.Value.Len()) {
+		return op, err
+	}
+	value, err := sec.valueToCompare(ctx, s, path, live.Number)
+	defer value.Wipe()
+	if value.Reveal() == nil || !value.Equal(op.Value) {
+		return op, err
+	}
+	op.Due = dsv.TimeOf(live.Due)
+	if sec.limitTTL(live) == 0 { // A limit gives the new version the whole time again.
+		op.Expires = dsv.TimeOf(live.Expires)
+	}
+	return op, nil
 }
 
 // secretForm is what decides in which form an entry is written.

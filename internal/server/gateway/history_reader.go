@@ -73,7 +73,7 @@ func (h *HistoryReader) PlanRollback(ctx context.Context, s *Session, ns dsv.Nam
 		if err != nil {
 			return err
 		}
-		rollback := history.Rollback{At: o.At, Now: scan.now}
+		rollback := history.Rollback{At: o.At, Now: scan.now, Level: h.partitions.ConfigOf(scan.partition).Level}
 		return scan.each(auth.List, o.After, func(path dsv.Path, row *metapb.SecretRow) (bool, error) {
 			untouched, err := scan.untouched.Since(scan.tx, path, row, o.At.UnixMicro())
 			if err != nil || untouched && scan.session.Can(OnSecret(auth.History, path)) {

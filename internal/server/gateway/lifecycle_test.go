@@ -31,7 +31,7 @@ func do(t *testing.T, n *core.Node, s *gateway.Session, op dsv.Op, want dsv.Code
 func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, p := c.Nodes[0], path("K")
-		put(t, n, "K", "v")
+		put(t, n, "K", "old")
 		w := do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, TTLSeconds: 20}, "")
 		if w.Version != 2 || w.Expires.Sub(w.ValidFrom.Time) != 20*time.Second {
 			t.Fatalf("%+v", w)

@@ -104,7 +104,7 @@ func (sec *Secrets) limitTTL(v meta.Version) int64 {
 	}
 	inherited, _ := sec.shards.InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
 	ttl := int64(meta.CombineLimits(v.Limits, inherited).GetTtlS())
-	if v.Expires != v.Intervals[len(v.Intervals)-1].From+ttl*dsv.MicrosPerSecond {
+	if v.Expires != max(v.Intervals[len(v.Intervals)-1].From, v.Renewed)+ttl*dsv.MicrosPerSecond {
 		return 0
 	}
 	return ttl
@@ -202,7 +202,7 @@ func (sec *Secrets) SetLimits(
 	}
 	req := sec.newRequest(s, ns, nil, m)
 	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
-	_, pos, err := sec.runAudited(ctx, s, req, request.CompareNothing)
+	_, pos, err := sec.runAudited(ctx, s, req)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}

@@ -168,7 +168,7 @@ func (t *MountTable) setMount(
 func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
 	req := t.rows.newRequest(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
 	req.Ops = []request.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
-	_, pos, err := t.rows.runAudited(ctx, s, req, request.CompareNothing)
+	_, pos, err := t.rows.runAudited(ctx, s, req)
 	if err != nil {
 		return err
 	}

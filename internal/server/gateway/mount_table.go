@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/internal/server/peer"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -40,7 +39,7 @@ type mountRows interface {
 	waitLogEnd(context.Context, dsv.Partition, map[dsv.Partition]int64) error
 	waitApplied(context.Context, dsv.Position) error
 	newRequest(*Session, dsv.Namespace, []dsv.Op, Meta) *txn.Request
-	runAudited(context.Context, *Session, *txn.Request, request.Comparison) ([]dsv.Written, dsv.Position, error)
+	runAudited(context.Context, *Session, *txn.Request) ([]dsv.Written, dsv.Position, error)
 }
 
 // mountContents is the part of Secrets that finds and removes what lies in a mount, with the caller's rights.

@@ -18,14 +18,12 @@ import (
 type rotatedSecret struct{ secret, record dsv.Path }
 
 // runPurge is runAudited for a transaction that purges secrets. It then purges their rotation records too.
-func (sec *Secrets) runPurge(
-	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
-) ([]dsv.Written, dsv.Position, error) {
+func (sec *Secrets) runPurge(ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op) ([]dsv.Written, dsv.Position, error) {
 	rotated, err := sec.rotationRecordsToPurge(s, req.NS, ops)
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	written, position, err := sec.transact(ctx, s, req, compare)
+	written, position, err := sec.transact(ctx, s, req)
 	if err != nil && dsv.KindOf(err) == dsv.KindNotFound && sec.repeatsRotationRecordPurge(s, req.NS, ops) {
 		p := sec.partitions.PartitionOf(req.NS)
 		position = dsv.Position{Partition: p, Offset: sec.partitions.Applied(p)}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,13 +17,12 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// update is the gateway's side of a request.Update: it compares a write with the current value before each round.
+// update is the gateway's side of a request.Update: it compares a write with the current values before each round.
 type update struct {
 	request.Update
 	secrets *Secrets
 	session *Session
 	req     *txn.Request
-	compare request.Comparison
 
 	place     *place // nil unless the update is in the line of its secret
 	committed bool
@@ -35,46 +35,88 @@ var errNoTurn = &dsv.Error{
 	RetryAfter: time.Second,
 }
 
-// plan returns the transaction of the next round, or nil if the value is current already and nothing has to be stored.
-// It compares only for a caller who may read the value, so that no other caller can test a guess.
-func (u *update) plan(ctx context.Context) (*txn.Request, request.Observation, error) {
+// plan returns the transaction of the next round. If the one value of the write is current already and nothing has to be
+// stored, it returns the result instead. It compares only the values that the caller may read, so that no other caller
+// can test a guess.
+func (u *update) plan(ctx context.Context) (*txn.Request, []dsv.Written, error) {
 	sec := u.secrets
-	if u.compare == request.CompareNothing || !u.session.Can(OnSecret(auth.Read, u.path())) {
-		return u.req, request.Observation{}, nil
+	indexes := slices.DeleteFunc(u.req.Comparable(u.level()), func(i int) bool {
+		return !u.session.Can(OnSecret(auth.Read, u.req.Path(i)))
+	})
+	if len(indexes) == 0 {
+		return u.req, nil, nil
 	}
 	if err := u.awaitTurn(ctx); err != nil {
-		return nil, request.Observation{}, err
+		return nil, nil, err
 	}
 	if u.place != nil && u.place.follows != nil {
 		before := *u.place.follows
-		return u.linked(u.Follow(u.req.Write, before), before.Version), request.Observation{}, nil
+		return u.linked(u.Follow(u.req.Write, before), before.Version), nil, nil
 	}
 	if err := sec.runner.Admit(u.req); err != nil { // Refuse early: the read can take long.
-		return nil, request.Observation{}, err
+		return nil, nil, err
 	}
-	sec.runner.Announce(u.req)
-	found, err := request.ReadToCompare(ctx, u.level(), u.trims, u.observe)
+	all, err := u.observeAll(ctx, indexes)
 	if err != nil {
-		return nil, found, err
+		return nil, nil, err
 	}
+	for _, i := range indexes {
+		if u.givesUp(i, all[i]) {
+			all[i] = request.Observation{}
+		}
+	}
+	found := all[0] // Only a write of one operation can do without the log, or have a place in a line.
 	if found.Same != nil {
-		u.close() // It changes nothing, so no other write needs to wait for it.
+		u.close() // It makes no version, so no other write needs to wait for it.
 	}
-	if u.givesUp(found) {
-		return u.req, found, nil
-	}
-	write := u.Plan(u.req.Write, found, u.level())
+	write := u.Plan(u.req.Write, all, u.level())
 	if write == nil {
-		return nil, found, nil
+		return nil, u.req.UnchangedResult(found), nil
 	}
 	if u.place != nil && found.Undecided {
 		sec.turns.noteRival(u.place)
 	}
-	if u.place != nil && found.Live > 0 && len(write.Checks) > 0 && write.MayChain() {
+	if u.place != nil && found.Live > 0 && len(write.Checks) > 0 && u.req.MayChain() {
 		sec.runner.Expect(u.req) // The group must wait for the whole chain.
-		return u.linked(write, found.Live), found, nil
+		return u.linked(write, found.Live), nil, nil
 	}
-	return u.running(write), found, nil
+	return u.running(write), nil, nil
+}
+
+// observeAll compares the operations with the given indexes, and returns an observation for each operation.
+func (u *update) observeAll(ctx context.Context, indexes []int) (found []request.Observation, err error) {
+	found = make([]request.Observation, len(u.req.Ops))
+	if len(found) == 1 {
+		u.secrets.runner.Announce(u.req)
+	} else if indexes, err = u.compareSizes(indexes, found); err != nil {
+		return nil, err
+	}
+	return found, request.ObserveEach(ctx, indexes, found, func(ctx context.Context, i int) (request.Observation, error) {
+		trims := func() bool { return u.trims(i) }
+		return request.ReadToCompare(ctx, u.level(), trims, func(ctx context.Context) (request.Observation, error) { return u.observe(ctx, i) })
+	})
+}
+
+// compareSizes observes the operations of a batch whose secrets have no live version of the same size, and returns the
+// indexes of the others. It asks no holder: if this node is behind, the log rejects the checks.
+func (u *update) compareSizes(indexes []int, found []request.Observation) (sameSize []int, err error) {
+	err = u.secrets.db.View(func(tx store.Txn) error {
+		for _, i := range indexes {
+			live, exists, err := meta.Newest(tx, u.secrets.partitions.PartitionOf(u.req.NS), u.req.Path(i))
+			switch {
+			case err != nil:
+				return err
+			case !exists || !live.At(time.Now().UnixMicro()).Live():
+				found[i] = request.Observation{Compared: true}
+			case live.PaddedSize != shard.PaddedSize(u.req.Ops[i].Value.Len()):
+				found[i] = request.Observation{Compared: true, Live: live.PublicNumber()}
+			default:
+				sameSize = append(sameSize, i)
+			}
+		}
+		return nil
+	})
+	return sameSize, err
 }
 
 // running returns the request with the transaction of one round.
@@ -93,15 +135,10 @@ func (u *update) linked(write *request.Write, replaces uint64) *txn.Request {
 	return toRun
 }
 
-func (u *update) path() dsv.Path { return u.req.Path(0) }
-
 func (u *update) level() uint32 {
 	partitions := u.secrets.partitions
 	return partitions.ConfigOf(partitions.PartitionOf(u.req.NS)).Level
 }
-
-// needsNewest reports whether a comparison with an outdated version would go unnoticed, and cost an old version.
-func (u *update) needsNewest() bool { return u.level() < meta.UpdateCheckLevel && u.trims() }
 
 // close lets the writes go on that wait for this one.
 func (u *update) close() {
@@ -112,10 +149,10 @@ func (u *update) close() {
 	u.req.Withdraw()
 }
 
-// trims reports whether a new version of the secret destroys an old one, or may do so.
-func (u *update) trims() bool {
+// trims reports whether a new version of an operation's secret destroys an old one, or may do so.
+func (u *update) trims(index int) bool {
 	trims, err := replica.Read(u.secrets.db, func(tx store.Txn) (bool, error) {
-		return meta.WritesTrim(tx, u.secrets.partitions.Count(), u.path())
+		return meta.WritesTrim(tx, u.secrets.partitions.Count(), u.req.Path(index))
 	})
 	return trims || err != nil
 }
@@ -125,7 +162,7 @@ func (u *update) trims() bool {
 func (u *update) awaitTurn(ctx context.Context) error {
 	turns := &u.secrets.turns
 	if u.place == nil {
-		if contended := u.Repeats() || turns.isContended(u.path()); !contended || !u.trims() {
+		if contended := u.Repeats() || turns.isContended(u.req.Path(0)); !contended || !u.req.IsSingleUpdate() || !u.trims(0) {
 			return nil
 		}
 		u.place = newPlace(u.req)
@@ -140,28 +177,29 @@ func (u *update) awaitTurn(ctx context.Context) error {
 	return nil
 }
 
-// givesUp reports whether the update is written without a check, because many clients overwrite its secret with
+// givesUp reports whether an operation is written without a check, because many clients overwrite its secret with
 // different values. Once one update has found that out, others that meet a pending write need not lose rounds first.
-func (u *update) givesUp(found request.Observation) bool {
-	contended := u.Contended(found)
-	likelyOvertaken := found.Pending && found.Same == nil && u.secrets.contended.has(u.path())
-	if !contended && !likelyOvertaken || u.trims() {
+func (u *update) givesUp(index int, found request.Observation) bool {
+	contended := u.Contended(index, found)
+	likelyOvertaken := found.Pending && found.Same == nil && u.secrets.contended.has(u.req.Path(index))
+	if !contended && !likelyOvertaken || u.trims(index) {
 		return false
 	}
 	if contended {
-		u.secrets.contended.add(u.path())
+		u.secrets.contended.add(u.req.Path(index))
 	}
 	return true
 }
 
-// observe reads the secret strictly, and compares its value. That happens before the write begins, so that nothing is
+// observe reads an operation's secret strictly, and compares its value. That happens before the write begins, so that nothing is
 // staged for an update that changes nothing.
-func (u *update) observe(ctx context.Context) (request.Observation, error) {
-	sec, op := u.secrets, u.req.Ops[0]
+func (u *update) observe(ctx context.Context, index int) (request.Observation, error) {
+	sec, op, path := u.secrets, u.req.Ops[index], u.req.Path(index)
+	isBatch := len(u.req.Ops) > 1
 	found := request.Observation{Compared: true}
-	newest := sec.versionLookup(u.session, u.path(), dsv.ReadOptions{})
-	got, err := sec.read(ctx, &query{
-		path:    u.path(),
+	newest := sec.versionLookup(u.session, path, dsv.ReadOptions{})
+	q := &query{
+		path:    path,
 		session: u.session,
 		verb:    auth.Read,
 		lookup: func(tx store.Txn) (match, error) {
@@ -172,11 +210,17 @@ func (u *update) observe(ctx context.Context) (request.Observation, error) {
 			}
 			return m, err
 		},
-		needValue:   true,
-		purpose:     dsv.AuditCompare,
-		onlySize:    shard.PaddedSize(op.Value.Len()),
-		needsNewest: u.needsNewest,
-	})
+		needValue: true,
+		purpose:   dsv.AuditCompare,
+		onlySize:  shard.PaddedSize(op.Value.Len()),
+
+		// Without a check, a comparison with an outdated version would go unnoticed, and cost an old version.
+		needsNewest: func() bool { return u.level() < meta.UpdateCheckLevel && u.trims(index) },
+	}
+	if isBatch {
+		q.minTransit = minBatchTransit
+	}
+	got, err := sec.read(ctx, q)
 	defer got.value.Wipe()
 	found.Position = got.position
 	found.Pending = got.pending
@@ -190,19 +234,23 @@ func (u *update) observe(ctx context.Context) (request.Observation, error) {
 	}
 	inherited, err := sec.shards.InheritedLimits(u.req.NS)
 	current := request.CurrentOf(got.version, inherited)
-	if err != nil || !u.compare.Unchanged(op, current, got.value) {
+	same, renews := u.req.Compare(index, current, got.value, u.level())
+	if err != nil || !same {
 		return found, err
 	}
 	found.Same = &current
-	u.req.Withdraw()
-	found.Confirmed = !got.pending && u.isNewestInLog(ctx, got.version)
+	found.Renews = renews
+	if !renews && !isBatch {
+		u.req.Withdraw()
+		found.Confirmed = !got.pending && u.isNewestInLog(ctx, got.version)
+	}
 	return found, nil
 }
 
 // isNewestInLog reports whether v is the live version at the end of the log. Dishonest holders could hide a write.
 func (u *update) isNewestInLog(ctx context.Context, v meta.Version) bool {
-	f, err := u.secrets.Head(ctx, u.session, u.path(), dsv.ReadOptions{Consistency: dsv.Index})
-	return err == nil && f.Version == v.PublicNumber() && f.ValidFrom == foundOf(u.path(), v, time.Time{}).ValidFrom
+	f, err := u.secrets.Head(ctx, u.session, v.Path, dsv.ReadOptions{Consistency: dsv.Index})
+	return err == nil && f.Version == v.PublicNumber() && f.ValidFrom == foundOf(v.Path, v, time.Time{}).ValidFrom
 }
 
 // contendedFor is how long a gateway remembers that a secret is contended.

@@ -7,32 +7,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-func TestAnUpdateWithTheSameExpiryAddsNoVersion(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[0]
-		tomorrow := time.Now().Add(24 * time.Hour)
-		for i, step := range []struct {
-			expires time.Time
-			want    uint64
-		}{{tomorrow, 1}, {tomorrow, 1}, {tomorrow, 1}, {tomorrow.Add(time.Second), 2}, {time.Time{}, 3}, {tomorrow, 4}} {
-			op := dsv.Op{Kind: dsv.OpPut, Key: path("K").Key, Value: dsv.SecretOf([]byte("A")), Expires: dsv.Time{Time: step.expires}}
-			var m gateway.Meta
-			if i%2 == 0 {
-				m.IdempotencyKey = fmt.Sprint(i)
-			}
-			if w, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("K").NS, op, m); err != nil || w.Version != step.want {
-				t.Errorf("put %d: version %d, %v; want %d", i, w.Version, err, step.want)
-			}
-		}
-	})
-}
-
+// Below meta.RenewLevel, only a new version can renew a time to live.
 func TestARenewalThatGainsLittleDestroysNoVersion(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: meta.RenewLevel - 1}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{TTLSeconds: new(int64(1000))}, gateway.Meta{})
 		c.Must(err)

@@ -13,7 +13,7 @@ import (
 )
 
 // Write makes one change to one secret. An update or put of the value that is current already, by a caller who may read
-// it, changes nothing.
+// it, makes no version.
 //
 // CheckWrite validates and authorizes the operation, and transact does the work.
 func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error) {
@@ -31,15 +31,15 @@ func (sec *Secrets) Write(ctx context.Context, s *Session, ns dsv.Namespace, op 
 		}
 		options.MovedTo = to
 	}
-	out, _, err := sec.runOps(ctx, s, req, []dsv.Op{op}, request.ComparisonOf(op, m))
+	out, _, err := sec.runOps(ctx, s, req, []dsv.Op{op})
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, request.WithOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
 	return out[0], nil
 }
 
-// Batch performs all operations or none, at one offset of the log. They are either all writes or all gets. Unlike
-// Write, it does not compare values with the current ones.
+// Batch performs all operations or none, at one offset of the log. They are either all writes or all gets. Like
+// Write, it makes no version of a value that is current already.
 func (sec *Secrets) Batch(
 	ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta,
 ) (out dsv.BatchResult, err error) {
@@ -52,57 +52,54 @@ func (sec *Secrets) Batch(
 	if ops[0].Kind == dsv.OpGet {
 		out, err = sec.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = sec.runOps(ctx, s, sec.newRequest(s, ns, ops, m), ops, request.CompareNothing)
+		out.Written, out.Position, err = sec.runOps(ctx, s, sec.newRequest(s, ns, ops, m), ops)
 	}
 	return out, request.WithOp(err, "batch", ns.String())
 }
 
-// newRequest returns the transaction for ops. It drops the preconditions if the cluster's format level has none yet.
+// newRequest returns the transaction for ops. It drops the preconditions and the dates of certificates if the
+// cluster's format level has none yet.
 // The proof names no verbs, because a holder derives them from the operations.
 func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
-	if sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level < meta.ChecksLevel {
+	level := sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level
+	if level < meta.ChecksLevel {
 		m.Preconditions = nil
 	}
+	m.Undated = level < meta.DueLevel
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
 }
 
 // runOps runs the transaction that req has for ops. A purge also takes rotation records along, and a destroy
 // leaves none behind.
-func (sec *Secrets) runOps(
-	ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op, compare request.Comparison,
-) ([]dsv.Written, dsv.Position, error) {
+func (sec *Secrets) runOps(ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op) ([]dsv.Written, dsv.Position, error) {
 	if err := sec.checkDestroys(req.NS, ops); err != nil {
 		s.auditWrites(req, nil, err)
 		return nil, dsv.Position{}, err
 	}
 	if slices.ContainsFunc(ops, request.IsPlainPurge) {
-		return sec.runPurge(ctx, s, req, ops, compare)
+		return sec.runPurge(ctx, s, req, ops)
 	}
-	return sec.runAudited(ctx, s, req, compare)
+	return sec.runAudited(ctx, s, req)
 }
 
 // runAudited calls transact, and writes an audit record for each operation.
-func (sec *Secrets) runAudited(
-	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
-) ([]dsv.Written, dsv.Position, error) {
-	written, position, err := sec.transact(ctx, s, req, compare)
+func (sec *Secrets) runAudited(ctx context.Context, s *Session, req *txn.Request) ([]dsv.Written, dsv.Position, error) {
+	written, position, err := sec.transact(ctx, s, req)
 	s.auditWrites(req, written, err)
 	return written, position, err
 }
 
-// transact has txn.Runner.Run commit a write, unless its idempotency key already has an outcome. If compare asks for
-// it, an update to the value that the secret already has writes nothing, except for the outcome that an idempotency key
-// has to keep. Such an update starts over whenever another write overtakes it: see request.Update.
+// transact has txn.Runner.Run commit a write, unless its idempotency key already has an outcome. An update to the
+// value that the secret already has writes only its new dates and metadata, and the outcome that an idempotency key
+// has to keep. An update starts over whenever another write overtakes it: see request.Update.
 //
 // A request with preconditions never gets the outcome of an earlier try, because it may have read older versions than
 // that try did. It gets request.ErrIdempotencyKeyReused, and its caller reads again.
-func (sec *Secrets) transact(
-	ctx context.Context, s *Session, req *txn.Request, compare request.Comparison,
-) (_ []dsv.Written, _ dsv.Position, err error) {
+func (sec *Secrets) transact(ctx context.Context, s *Session, req *txn.Request) (_ []dsv.Written, _ dsv.Position, err error) {
 	defer func() { err = absenceExplainer{sec.db, sec.partitions, s}.explainRejection(&req.Write, err) }()
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	u := &update{secrets: sec, session: s, req: req, compare: compare}
+	u := &update{secrets: sec, session: s, req: req}
 	defer u.close()
 	for {
 		first, known, err := sec.firstOutcome(s, req)
@@ -115,12 +112,12 @@ func (sec *Secrets) transact(
 		if err := req.CheckExpiries(); err != nil {
 			return nil, dsv.Position{}, err
 		}
-		toRun, found, err := u.plan(ctx)
+		toRun, unchanged, err := u.plan(ctx)
 		if err != nil {
 			return nil, dsv.Position{}, err
 		}
 		if toRun == nil {
-			return req.UnchangedResult(found.Live, found.Position), found.Position, nil
+			return unchanged, unchanged[0].Position, nil
 		}
 		res, err := sec.run(ctx, s, toRun)
 		switch {

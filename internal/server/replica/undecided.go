@@ -67,9 +67,10 @@ func (x *stagedIndex) effect(t dsv.TxID, key dsv.Key) Effect {
 }
 
 // onlyAdds reports whether an operation qualifies for Effect.OnlyAdds. An import does not, because it changes the past.
+// A RENEW does, because it changes only the last version, as a put does when it ends that.
 func onlyAdds(o *metapb.Op) bool {
 	switch o.GetKind() {
-	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
+	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT, metapb.OpKind_RENEW:
 		return o.GetOptions().GetMetadata() == nil
 	}
 	return false

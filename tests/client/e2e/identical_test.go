@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -29,6 +30,30 @@ func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
 			})
 		}
 		wg.Wait()
+	}
+}
+
+func TestAnIdenticalBatchRenewsItsVersions(t *testing.T) {
+	c, ns := endToEnd(t), fresh("safe")
+	kept, changed := in(ns, "KEPT"), in(ns, "CHANGED")
+	for i, value := range []string{"first", "other", strings.Repeat("long", 100)} {
+		var wg sync.WaitGroup
+		for j := range 3 {
+			expires := dsv.TimeOf(time.Date(2090+i, 1, 1+j, 0, 0, 0, 0, time.UTC).UnixMicro())
+			wg.Go(func() {
+				got, err := c.Batch(t.Context(), kept.NS, []dsv.Op{
+					{Kind: dsv.OpPut, Key: kept.Key, Value: text("same"), Expires: expires},
+					{Kind: dsv.OpPut, Key: changed.Key, Value: text(value)},
+				}, nil)
+				if w := got.Written; err != nil || w[0].Version != 1 || !w[0].Expires.Equal(expires.Time) || w[1].Version != uint64(i+1) {
+					t.Errorf("value %d: %+v, %v", i+1, got, err)
+				}
+			})
+		}
+		wg.Wait()
+	}
+	if w := must(c.Put(t.Context(), kept, text("same"), nil)); !w.Unchanged || w.Expires.Year() != 2092 {
+		t.Errorf("the same value has not kept its expiry: %+v", w)
 	}
 }
 

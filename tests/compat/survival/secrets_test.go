@@ -86,6 +86,19 @@ var secretLines = []line{
 		shows:  []string{countedRight},
 	},
 	{
+		name:  "expiries that a write of the same value has renewed",
+		kinds: []string{"op RENEW"},
+		level: meta.RenewLevel,
+		write: func(c *cell) {
+			for _, year := range []int{2090, 2091} {
+				o := &client.WriteOptions{Expires: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)}
+				c.ok(c.api().Put(c.ctx, c.path("K"), secret("one"), o))
+			}
+		},
+		read:  func(r *reader) { r.secrets(1, "K") },
+		shows: []string{value("one"), "2091-01-01"},
+	},
+	{
 		name:  "labels",
 		kinds: []string{"op SET_METADATA", "row ml"},
 		write: func(c *cell) {

@@ -38,7 +38,7 @@ var Variants = []Variant{
 		{"internal/server/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
 	// The log does not check that an update replaces the version that it was compared with.
 	{Name: "update-without-check", Seed: 4, Edits: []Edit{
-		{"internal/request/update.go", "; !checksItself {", "; !checksItself && false {"}}},
+		{"internal/request/update.go", "; needsCheck {", "; needsCheck && false {"}}},
 
 	// What a record does.
 

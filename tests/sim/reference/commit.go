@@ -16,6 +16,7 @@ const (
 	create, update, put = metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT
 	remove, undelete    = metapb.OpKind_DELETE, metapb.OpKind_UNDELETE
 	destroy, keep       = metapb.OpKind_DESTROY, metapb.OpKind_KEEP
+	renew               = metapb.OpKind_RENEW
 )
 
 func writesValue(k metapb.OpKind) bool { return k == create || k == update || k == put || k == bring }
@@ -99,7 +100,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
 	seen, named, labeled, flagged := map[string]bool{}, 0, 0, 0
 	for _, op := range p.Ops {
-		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= amend && syncFits(p, op) && optionsFit(op) && m.mountFits(p, op) && moveFits(p, op)
+		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= renew && syncFits(p, op) && optionsFit(op) && m.mountFits(p, op) && moveFits(p, op)
 		if is(op, setLimits, setMount) {
 			ok = ok && op.Key == "" && len(p.Ops) == 1 && len(p.Checks) == 0
 		} else {
@@ -121,7 +122,8 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		} else {
 			ok = ok && !op.All && (len(op.Versions) == 0 || is(op, hide, show) && rises(op.Versions)) && (op.KnownVersion != nil) == is(op, purge)
 		}
-		if op.Kind == keep {
+		ok = ok && (is(op, renew) && m.config.Level >= 9 || !is(op, renew) && op.KeepsDue == nil)
+		if is(op, keep, renew) {
 			ok = ok && (op.RequestedKind == update || op.RequestedKind == put)
 		} else {
 			ok = ok && op.RequestedKind == 0 && op.KeptVersion == 0
@@ -163,7 +165,7 @@ func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
 func shapes(p *metapb.Prepare) (all []*metapb.OpShape) {
 	for _, op := range p.Ops {
 		s := &metapb.OpShape{Key: op.Key, Kind: op.Kind, IfVersion: op.IfVersion, All: op.All, Versions: op.Versions}
-		if op.Kind == keep {
+		if is(op, keep, renew) {
 			s.Kind = op.RequestedKind
 		}
 		if op.Options != nil {

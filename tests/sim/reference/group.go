@@ -25,14 +25,19 @@ func (m *Machine) group(g *metapb.Group) (outcomes []*metapb.TxRow) {
 }
 
 func (m *Machine) wellFormedGroup(g *metapb.Group) bool {
-	maxChecks := 0
-	if m.config.Level >= 8 {
-		maxChecks = 1
+	maxChecks := func(p *metapb.Prepare) int {
+		switch {
+		case m.config.Level >= 9:
+			return len(p.Ops)
+		case m.config.Level >= 8:
+			return 1
+		}
+		return 0
 	}
 	ops, roots := 0, map[[32]byte]bool{}
 	for _, c := range g.Commits {
 		p := new(metapb.Prepare)
-		if len(c.Prepare) > 8192 || !read(c.Prepare, p) || len(p.Checks) > maxChecks || !m.wellFormed(p) {
+		if len(c.Prepare) > 8192 || !read(c.Prepare, p) || len(p.Checks) > maxChecks(p) || !m.wellFormed(p) {
 			return false
 		}
 		id, err := dsv.TxIDFromBytes(p.Txid)
@@ -41,7 +46,7 @@ func (m *Machine) wellFormedGroup(g *metapb.Group) bool {
 			return false
 		}
 		for _, op := range p.Ops {
-			if !is(op, create, update, put, remove, keep) || options(op).Metadata != nil {
+			if !is(op, create, update, put, remove, keep, renew) || options(op).Metadata != nil {
 				return false
 			}
 		}

@@ -56,15 +56,15 @@ func optionsFit(op *metapb.Op) bool {
 	o := options(op)
 	adds := is(op, create, update, put, bring, bringDestroyed, amend)
 	ok := (!o.IgnoreMissing || is(op, destroy, hide, show)) &&
-		(!o.Json || adds || is(op, keep)) &&
-		(o.TtlS == 0 || is(op, create, update, put, undelete, show)) &&
-		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep))) &&
-		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, setMetadata))) &&
+		(!o.Json || adds || is(op, keep, renew)) &&
+		(o.TtlS == 0 || is(op, create, update, put, undelete, show, renew)) &&
+		(o.ExpiresUs == 0 || o.ExpiresUs > 0 && (adds || is(op, undelete, show, keep, renew))) &&
+		(o.DueUs == nil || *o.DueUs >= 0 && (adds || is(op, keep, renew, setMetadata))) &&
 		(o.IfPlain == nil || is(op, create, update, put)) &&
 		(o.IfUnchangedSince == nil || !is(op, setLimits, setMount)) &&
 		(!locks(op) || is(op, setLimits)) &&
 		o.Imported.GetExposure() >= 0 && o.Imported.GetExposure() <= 2 &&
-		(adds || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
+		(adds || is(op, renew) || (o.Metadata != nil) == is(op, setMetadata, setLimits)) &&
 		(o.Imported != nil) == is(op, bring, bringDestroyed, amend)
 	if ok && is(op, setLimits) {
 		c := o.Metadata

@@ -73,6 +73,9 @@ func (a *author) addOptions(p *metapb.Prepare) {
 			op = a.newOperation(op.Key, s)
 			p.Ops[i] = op
 		}
+		if op.Kind == keep && a.m.config.GetLevel() >= meta.RenewLevel-1 && a.odds(2) {
+			op.Kind, op.KeepsDue = renew, pick(a, nil, new(true), new(false))
+		}
 		for range 2 {
 			a.tryOption(op, s)
 		}

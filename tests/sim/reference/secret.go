@@ -121,9 +121,10 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, offset int64, leve
 	case op.IfVersion != nil && *op.IfVersion != s.current(t), o.IfLastVersion != nil && *o.IfLastVersion != s.count(),
 		o.IfUnchangedSince != nil && (*o.IfUnchangedSince < max(s.changed, offset-offset%dsv.LogPlaces) || *o.IfUnchangedSince >= offset),
 		is(op, keep) && (op.KeptVersion <= s.purgedTo || op.KeptVersion > s.last()),
+		is(op, renew) && (!live || op.KeptVersion != s.last()),
 		is(op, bring, bringDestroyed) && o.Imported.Version != s.count()+uint64(o.Imported.Skipped)+1:
 		return dsv.CodeVersionMismatch
-	case is(op, update, put) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
+	case is(op, update, put, renew) && op.IfVersion == nil && o.IfLastVersion == nil && (s.limits.GetCasRequired() || p.Inherited.GetCasRequired()):
 		return dsv.CodeCASRequired
 	case o.IfPlain != nil && *o.IfPlain != (s.count() > 0 && !s.newest().Json):
 		return dsv.CodeVersionMismatch
@@ -150,6 +151,9 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	r := &metapb.OpResult{Key: op.Key, Kind: op.Kind, Version: highest, PurgedTo: s.purgedTo}
 	if op.Kind == keep {
 		r.Kind, r.Version, r.Unchanged = op.RequestedKind, op.KeptVersion, true
+		if m.config.Level >= 9 && op.KeptVersion == s.last() {
+			r.ExpiresUs, r.DueUs = s.expires(), s.due()
+		}
 		return r
 	}
 	if is(op, create, put) && s.moved != 0 && s.moved == s.changed && m.config.Level >= 7 {
@@ -162,7 +166,7 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 	}
 	s.syncMark = options(op).SyncMark
 	c := options(op).Metadata
-	if c != nil || is(op, hide, show, purge, amend) {
+	if c != nil || is(op, hide, show, purge, amend, renew) {
 		s.lastSet = max(s.lastSet+1, m.head.TUs)
 	}
 	if c != nil {
@@ -213,6 +217,15 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		if s.live() != 0 {
 			r.ValidFromUs, r.ExpiresUs, r.DueUs = s.boundary, s.expires(), s.due()
 		}
+	case is(op, renew):
+		v := s.newest()
+		if expires := s.expiry(p, op, now, 0); expires != 0 {
+			v.ExpiresUs, v.RenewedUs = expires, now
+		}
+		if given := options(op).GetDueUs(); given != 0 && (v.DueUs == 0 || !op.GetKeepsDue()) {
+			v.DueUs = given
+		}
+		r.Kind, r.Unchanged, r.ExpiresUs, r.DueUs = op.RequestedKind, true, v.ExpiresUs, v.DueUs
 	case is(op, amend):
 		s.amend(op.Options, m.head.TUs, r)
 	case is(op, setMetadata) && hasDue(op):

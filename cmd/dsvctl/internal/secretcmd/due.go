@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/cli/lifetime"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/unchanged"
+	"github.com/dsvault/dsv/internal/request"
 )
 
 // dueDate is a flag for a due date: a duration from now, a date, which may be past, or none.
@@ -49,25 +50,19 @@ func (d *dueDate) Set(s string) error {
 	return err
 }
 
-// write makes a write with the due date of the flag, or else with that of a certificate in the value.
+// write makes a write with the due date of the flag.
 func (d *dueDate) write(
 	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
 ) (dsv.Written, error) {
-	if o.Due = d.at.Time; !d.given {
-		o.Due = lifetime.CertificateExpiry(value).Time
-	}
+	o.Due = d.at.Time
 	w, err := write(c, ctx, p, value, &o)
-	if lifetime.IsDueUnsupported(err) && !d.given {
-		o.Due = time.Time{}
-		if w, err = write(c, ctx, p, value, &o); err == nil {
-			a.Note(lifetime.NoDueDatesWarning)
-		}
-	}
 	if err != nil {
 		return w, err
 	}
-	if d.given && d.at.IsZero() && w.Unchanged { // The same value has kept its date.
-		return w, removeDue(ctx, c, p, w.Version)
+	if d.given && d.at.IsZero() { // The same value has kept its date, and a certificate has got one.
+		if w, err = withoutDue(ctx, c, p, w); err != nil {
+			return w, err
+		}
 	}
 	reported := w
 	if d.given {
@@ -77,13 +72,22 @@ func (d *dueDate) write(
 	return w, nil
 }
 
-// removeDue removes the due date of a live version, if it has one.
-func removeDue(ctx context.Context, c *client.Client, p dsv.Path, version uint64) error {
-	live, err := c.Head(ctx, p, nil)
-	if err == nil && live.Version == version && !live.Due.IsZero() {
-		_, err = setDue(ctx, c, p, dsv.Time{}, live.Position, client.WriteOptions{IfVersion: &version})
+// withoutDue removes the due date of the version that a write has made or kept, if it has one.
+func withoutDue(ctx context.Context, c *client.Client, p dsv.Path, w dsv.Written) (dsv.Written, error) {
+	if w.Unchanged { // Below level 9, such a result has no dates.
+		live, err := c.Head(ctx, p, nil)
+		if err != nil || live.Version != w.Version {
+			return w, err
+		}
+		w.Due = live.Due
+		w.Position = live.Position
 	}
-	return err
+	if w.Due.IsZero() {
+		return w, nil
+	}
+	w.Due = dsv.Time{}
+	_, err := setDue(ctx, c, p, dsv.Time{}, w.Position, client.WriteOptions{IfVersion: &w.Version})
+	return w, err
 }
 
 // setDue changes the due date of a secret that is as it was read.
@@ -116,7 +120,7 @@ alert remind you of it.`,
 			}
 			defer live.Value.Wipe()
 			read = live.Position
-			if due.at = lifetime.CertificateExpiry(live.Value); due.at.IsZero() {
+			if due.at = request.CertificateExpiry(live.Value); due.at.IsZero() {
 				return cmdutil.Usage(p.String() + " has no certificate in PEM or DER: give the date yourself")
 			}
 			if o.IfVersion == nil {

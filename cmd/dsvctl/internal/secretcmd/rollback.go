@@ -2,6 +2,7 @@ package secretcmd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -33,8 +34,9 @@ func secretRollback(a *cmdutil.App) *cobra.Command {
 	var ifVersion func() *uint64
 	cmd := secretio.ChangesSecret(a, &cobra.Command{
 		Use: "rollback ([NS:]KEY | NS:) (--version N | --at TIME)", Short: "Put a secret or a namespace back to how it was", Args: cmdutil.Args(1, 1),
-		Long: `Make an earlier value of a secret its newest version. To bring back a password
-that a rotation has retired, give --allow-ended.
+		Long: `Make an earlier value of a secret its newest version. To bring back one that
+has expired, was exposed on stolen machines, or that a rotation has retired,
+give --allow-ended.
 
 For NS:, put that one namespace back to how it was at the time of --at. Changed
 values get new versions, deleted secrets return, and newer ones are deleted.
@@ -53,17 +55,20 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 			return err
 		}
 		defer old.Value.Wipe()
+		then := expiryAt(cmd.Context(), c, p, old, flags.At.Time)
 		if !flags.allowEnded {
 			rollback := rotate.Rollback{Client: c, Secret: p, Old: old, Note: a.Note}
 			if err := rollback.Check(cmd.Context()); err != nil {
 				return err
 			}
+			if err := refuseEnded(cmd.Context(), c, p, old, then); err != nil {
+				return err
+			}
 		}
 		a.Note("using the value of version %d, written at %s", old.Version, output.FormatTime(old.ValidFrom))
-		warnIfCompromised(cmd.Context(), a, c, p, old.Version)
 		o := writeOptionsOf(carried.OfFound(old))
 		o.IfVersion = ifVersion()
-		switch then := expiryAt(cmd.Context(), c, p, old, flags.At.Time); {
+		switch {
 		case old.TTLSeconds > 0: // The limit gives the new version the whole time again.
 			o.Expires = time.Time{}
 		case then == history.ExpirySetLater:
@@ -77,6 +82,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 			o.Expires = time.Time{}
 			a.Note("WARNING: that version expired at %s, and the new one does not inherit that expiry", output.FormatTime(old.Expires))
 		}
+		o.Force = needsVersionToDrop(cmd.Context(), c, p, o.Expires.IsZero(), !o.JSON)
 		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
@@ -89,10 +95,31 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	cmd.Flags().StringSliceVar(&flags.except, "except", nil, "for NS:, leave these keys or patterns as they are")
 	cmd.Flags().BoolVar(&flags.dryRun, "dry-run", false, "for NS:, only show the plan")
 	flags.question.Register(a, cmd)
-	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "restore even a password that a rotation has retired")
+	cmd.Flags().BoolVar(&flags.allowEnded, "allow-ended", false, "restore even a value that has expired, was exposed, or that a rotation has retired")
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
+}
+
+// refuseEnded refuses a value that must not become live again unnoticed: the new version would lack its expiry, or its
+// mark as compromised. Only a caller with the verb history can see that mark.
+func refuseEnded(ctx context.Context, c *client.Client, p dsv.Path, old dsv.Found, then history.Expiry) error {
+	refusal := func(reason string) error {
+		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch,
+			fmt.Sprintf("version %d of %s %s: store a new value, or give --allow-ended", old.Version, p, reason))
+	}
+	hasOwnExpiry := !old.Expires.IsZero() && old.TTLSeconds == 0 && then != history.ExpirySetLater
+	if hasOwnExpiry && !old.Expires.After(time.Now()) {
+		return refusal("expired at " + output.FormatTime(old.Expires) + ", and would come back without an expiry")
+	}
+	all, err := c.History(ctx, p, nil)
+	if err != nil && dsv.KindOf(err) != dsv.KindDenied {
+		return err
+	}
+	if slices.ContainsFunc(all.Versions, func(v dsv.Version) bool { return v.Version == old.Version && v.Stolen }) {
+		return refusal("was exposed when nodes were stolen, and nothing would report its copy")
+	}
+	return nil
 }
 
 // expiryAt judges the expiry of the version that a read has found for a time, as far as its history shows.

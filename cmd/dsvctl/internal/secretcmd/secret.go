@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/transfercmd"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -92,6 +93,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 		Long:    short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its trailing newline, as in $(…). A value of\nseveral lines keeps every byte, and so does any value with --exact. Empty input\nis an error without --allow-empty.\n\n" + versionHelp,
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		o.JSON = flags.isJSON
+		version.unmarks = cmd.Flags().Changed("json") && !flags.isJSON
 		if err := version.addTo(o); err != nil {
 			return dsv.Written{}, err
 		}
@@ -117,9 +119,13 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 		}
 		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
 		if mayKeepMark {
-			o.JSON = markedJSON(cmd.Context(), a, c, p)
+			o.JSON = markedJSON(cmd.Context(), c, p)
 		}
 		w, err := version.write(cmd.Context(), a, c, unchangedSince(promptedAt, write), p, value, *o)
+		if mayKeepMark && w.Replaced.JSON && !o.JSON { // Only the result has shown the mark.
+			a.Note("WARNING: version %d of %s is stored, but Vault's clients see no fields in it: run the command again with --json", w.Version, p)
+			return w, exit.Error(exit.Degraded)
+		}
 		noteFieldsReplaced(a, p, w)
 		return w, err
 	})
@@ -148,15 +154,12 @@ func noteFieldsReplaced(a *cmdutil.App, p dsv.Path, w dsv.Written) {
 }
 
 // markedJSON reports whether Vault's clients see fields in the last version of a secret. It reads no value.
-func markedJSON(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path) bool {
+func markedJSON(ctx context.Context, c *client.Client, p dsv.Path) bool {
 	if live, err := c.Head(ctx, p, nil); err == nil {
 		return live.JSON
 	}
 	// If the version is not live, or the token lacks the verb read, only the history shows the mark.
-	history, err := c.History(ctx, p, nil)
-	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
-		a.Note("note: Vault's clients see the fields of this value only with --json")
-	}
+	history, _ := c.History(ctx, p, nil)
 	return len(history.Versions) > 0 && history.Versions[len(history.Versions)-1].JSON
 }
 

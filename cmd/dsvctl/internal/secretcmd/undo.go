@@ -2,10 +2,8 @@ package secretcmd
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,15 +75,6 @@ func describeRollback(s transfer.Step) string {
 		return fmt.Sprintf("version %d", s.Version)
 	}
 	return fmt.Sprintf("version %d, in place of %d", s.Version, s.Current)
-}
-
-// warnIfCompromised warns if a version is marked as compromised, since a new version with the same value lacks that
-// mark. It needs the verb history.
-func warnIfCompromised(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) {
-	history, _ := c.History(ctx, p, nil)
-	if slices.ContainsFunc(history.Versions, func(v dsv.Version) bool { return v.Version == version && v.Stolen }) {
-		a.Note("WARNING: that value was exposed when nodes were stolen, and neither status nor --stolen will report the new version: replace it soon")
-	}
 }
 
 type undeleteOptions struct {

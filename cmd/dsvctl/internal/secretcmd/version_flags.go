@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -52,26 +53,49 @@ func (e *expiry) time() time.Time {
 	return e.at
 }
 
+// expiryOrNone is an expiry that may also be none.
+type expiryOrNone struct {
+	expiry
+	none bool
+}
+
+func (e *expiryOrNone) String() string {
+	if e.none {
+		return "none"
+	}
+	return e.expiry.String()
+}
+
+func (e *expiryOrNone) Set(s string) error {
+	*e = expiryOrNone{none: strings.EqualFold(s, "none")}
+	if e.none {
+		return nil
+	}
+	return e.expiry.Set(s)
+}
+
 // versionOptions are the flags of a command that makes a version.
 type versionOptions struct {
-	expires expiry
+	expires expiryOrNone
+	unmarks bool // the value is not to be marked as a JSON object
 	due     dueDate
 	labels  []string
 	notes   func() io.Writer
 }
 
-const versionHelp = `A new version does not inherit the expiry or due date of the previous one. If a
---ttl limit is set, its time starts again. If the value contains a certificate,
-that sets the due date.`
+const versionHelp = `A new value does not inherit the expiry or due date of the previous one. If it
+contains a certificate, that sets the due date. Storing the current value again
+makes no version, and keeps each date that you do not give. If a --ttl limit is
+set, its time starts again in both cases.`
 
 func (v *versionOptions) register(cmd *cobra.Command) {
 	v.notes = cmd.ErrOrStderr
-	cmd.Flags().Var(&v.expires, "expires", "when the version expires: "+expiryForms)
+	cmd.Flags().Var(&v.expires, "expires", "when the version expires: 90d, 12h, 2030-12-15 or none")
 	cmd.Flags().Var(&v.due, "due", "when the value should be replaced; it stays readable: "+dueForms)
 	cmd.Flags().StringArrayVar(&v.labels, "label", nil, "also set a label of the secret, as NAME=VALUE; may be repeated")
 }
 
-// addTo puts the expiry and the labels into options. The due date may depend on the value: see dueDate.write.
+// addTo puts the expiry and the labels into options. dueDate.write adds the due date.
 func (v *versionOptions) addTo(o *client.WriteOptions) error {
 	o.TTL = v.expires.after
 	o.Expires = v.expires.at
@@ -86,9 +110,20 @@ func (v *versionOptions) addTo(o *client.WriteOptions) error {
 func (v *versionOptions) write(
 	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
 ) (dsv.Written, error) {
+	if v.expires.none || v.unmarks {
+		o.Force = needsVersionToDrop(ctx, c, p, v.expires.none, v.unmarks)
+	}
 	w, err := v.due.write(ctx, a, c, write, p, value, o)
 	if err == nil && !w.Unchanged {
 		secretio.NoteOverrides(ctx, a, c, dsv.Reference{Reference: p.String()})
 	}
 	return w, err
+}
+
+// needsVersionToDrop reports whether the live version may have an expiry or a JSON mark that is to go. A write of the
+// same value would keep both, unless it is forced.
+func needsVersionToDrop(ctx context.Context, c *client.Client, p dsv.Path, expiry, mark bool) bool {
+	live, err := c.Head(ctx, p, nil)
+	hasOwnExpiry := !live.Expires.IsZero() && live.TTLSeconds == 0
+	return err != nil && dsv.KindOf(err) != dsv.KindNotFound || expiry && hasOwnExpiry || mark && live.JSON
 }

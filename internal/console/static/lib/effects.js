@@ -1,7 +1,7 @@
 // Says what a new value does to a secret besides replacing the old one.
 
 /** @import {Found, Labels, Limits} from "./types.js" */
-import { dateTime, decodeValue, duration, plural } from "./text.js";
+import { dateTime, duration, plural } from "./text.js";
 
 /** The label that names the program which rotates a secret. */
 export const RENEWED_BY = "renewed-by";
@@ -32,12 +32,6 @@ export function rotationNote({ labels = {} }) {
 /** Reports whether dsvctl rotate writes a secret, which may be its record. @param {{labels?: Labels}} secret */
 export const isRotated = ({ labels = {} }) =>
   labels[RENEWED_BY] === "dsvctl-rotate" || "dsv.record-under" in labels || "dsv.attached-under" in labels;
-
-/** @param {string} value */
-export function certificateNote(value) {
-  const hasCertificate = decodeValue(value)?.includes("-----BEGIN CERTIFICATE-----");
-  return hasCertificate ? "For a reminder before the certificate ends, give the secret a due date." : "";
-}
 
 /** @param {Limits} limits */
 export function limitNotes({ ttl_seconds: ttl, max_versions: most, no_destroy: locked }) {

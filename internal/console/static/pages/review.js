@@ -5,7 +5,7 @@
 /** @import {Change} from "./draft.js" */
 import { Problem } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
-import { certificateNote, expiryNote, limitNotes, rotationNote, whitespaceNote } from "../lib/effects.js";
+import { expiryNote, limitNotes, rotationNote, whitespaceNote } from "../lib/effects.js";
 import { changedFields } from "../lib/fields.js";
 import { closeDialog, dialogActions, form, openDialog, submit } from "../lib/forms.js";
 import { Conflict, MAX_BATCH, limitsOf, splitBatches, write } from "../lib/secrets.js";
@@ -100,11 +100,11 @@ function stepCells(step) {
 /** @param {Step} step */
 function notes({ change: { base, latest, deletes }, operation: { value = "", json } }) {
   if (deletes) return ["Programs that ask for it get an error. It can be undeleted."];
-  const ofValue = [!json && whitespaceNote(decodeValue(value) ?? ""), certificateNote(value)];
+  const ofValue = !json && whitespaceNote(decodeValue(value) ?? "");
   if (!base)
     return [
       latest?.version && `Comes after version ${latest.version}, and does not keep its dates or fields.`,
-      ...ofValue,
+      ofValue,
     ];
   const fields = json ? changedFields(decodeValue(base.value ?? "") ?? "", decodeValue(value) ?? "") : [];
   return [
@@ -112,6 +112,6 @@ function notes({ change: { base, latest, deletes }, operation: { value = "", jso
     fields.length > 0 && `Fields that change: ${fields.join(", ")}.`,
     expiryNote(base),
     base.due && `Drops the due date of ${dateTime(base.due)}.`,
-    ...ofValue,
+    ofValue,
   ];
 }
