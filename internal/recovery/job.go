@@ -25,17 +25,58 @@ func EncodeJobKey(key ed25519.PublicKey) []byte {
 	return []byte(base64.StdEncoding.EncodeToString(key) + "\n")
 }
 
+// Place is what a backup job has found in the place of its backups.
+type Place struct {
+	// Newest is the time of the newest backup there. It is zero if there is none, or if that one cannot be read.
+	Newest time.Time `json:"newest,omitzero"`
+	// Stamp changes whenever a file of that backup does. Jobs of release 0.6 leave it empty.
+	Stamp string `json:"stamp,omitempty"`
+	// Verified says that the job has just read that backup whole.
+	Verified bool `json:"verified,omitempty"`
+	// Ending says that the run ends, and so takes no backup whatever the advice.
+	Ending bool `json:"ending,omitempty"`
+	// Leftover counts only with Ending.
+	Leftover Leftover `json:"leftover,omitempty"`
+}
+
+// Leftover is the reason why expired backups stay in a place, or "". It is a word, so that a job can put no advice of
+// its own into the status.
+type Leftover string
+
+// The reasons.
+const (
+	OldVersions Leftover = "versions"
+	Archived    Leftover = "archived"
+	Undeletable Leftover = "undeletable"
+)
+
+// Remedy returns the cause and the step that ends it.
+func (l Leftover) Remedy() string {
+	const visible = " for the prefix of the backups, and allow the job s3:GetLifecycleConfiguration"
+	switch l {
+	case OldVersions:
+		return "the bucket keeps versions, so add a lifecycle rule with NoncurrentVersionExpiration" + visible
+	case Archived:
+		return "the bucket archives them, so add a lifecycle rule with Expiration" + visible
+	}
+	return "the job must be allowed to read and delete them, and its log names the files"
+}
+
 // Advice is a node's answer to a backup job that asks what to do.
 type Advice struct {
 	// Due says why the job is to take a backup now. It is empty if the job is not.
 	Due string `json:"due"`
 	// Set is when the oldest backup of the newest complete set began. It is zero while sets fail.
 	Set time.Time `json:"set"`
+	// Verified says that the job has lately verified a backup with the same stamp. Jobs have no memory of their own.
+	Verified bool `json:"verified,omitempty"`
+	// Leftover is the one that the job has reported last.
+	Leftover Leftover `json:"leftover,omitempty"`
 }
 
-// Advise asks the node what its backup job is to do. newest is the time of the newest backup in the job's place.
-func (n *Client) Advise(ctx context.Context, newest time.Time) (Advice, error) {
-	r, err := n.report(ctx, request{Want: wantAdvice, Newest: newest})
+// Advise tells the node what its backup job has found, and asks what the job is to do.
+func (n *Client) Advise(ctx context.Context, place Place) (Advice, error) {
+	r, err := n.report(ctx, request{Want: wantAdvice, Place: place})
 	if errors.Is(err, errNeedsOperator) {
 		return Advice{}, fmt.Errorf("%s runs release 0.5 or earlier, so this job waits for its upgrade", n.ID)
 	}
@@ -51,7 +92,7 @@ func (s *Source) advise(q *request) (Report, error) {
 	case s.Replica.Config().IsPractice():
 		return Report{}, errPractice
 	}
-	return Report{Advice: s.Advise(q.Newest, s.Replica.InSync())}, nil
+	return Report{Advice: s.Advise(q.Place, s.Replica.InSync())}, nil
 }
 
 // verifyJob returns nil if the node's own backup job has signed. The key counts only on connections from the node's

@@ -33,7 +33,7 @@ type request struct {
 	Closing    bool `json:"closing"`    // see Client.MayClose
 	Leave      bool `json:"leave"`      // see Client.Leave
 
-	Newest time.Time `json:"newest,omitzero"` // see Client.Advise
+	Place // see Client.Advise
 }
 
 // isForBackups reports whether the right to make backups is enough for the request.

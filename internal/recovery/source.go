@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"crypto/ed25519"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
@@ -26,7 +25,7 @@ type Source struct {
 	// Stored is called for each backup that its client has stored. It may be nil.
 	Stored func(Header)
 	// Advise answers Client.Advise. inSync says whether the node has all its shards. It may be nil.
-	Advise func(newest time.Time, inSync bool) Advice
+	Advise func(place Place, inSync bool) Advice
 	// JobKeyFile is the path of the file of that name. It is read for each request, so a change needs no restart.
 	JobKeyFile string
 

@@ -1172,7 +1172,7 @@ type Info struct {
 	TooFewKeepers    bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`         // it would need the key custodians after a restart
 	AuditFailing     bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`              // see dsv.MemberStatus
 	BackupUs         int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                          // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
-	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.MembershipHash
+	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.MembershipHash; 0 if its job cannot read it
 	BackupCoverage   []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`         // of that backup, see recovery.Header
 	BackupProtection uint64                 `protobuf:"fixed64,63,opt,name=backup_protection,json=backupProtection,proto3" json:"backup_protection,omitempty"` // of that backup, see recovery.ProtectionHash; 0 from release 0.4
 	BackupOutdated   bool                   `protobuf:"varint,64,opt,name=backup_outdated,json=backupOutdated,proto3" json:"backup_outdated,omitempty"`        // its keys or the CONFIG have changed since that backup; releases up to 0.5 leave it out

@@ -215,12 +215,12 @@ func TestStates(t *testing.T) {
 
 	const maxAge = 25 * time.Second
 	due := time.After(maxAge)
-	w.backUp("n1", "n2", "n3")
+	w.backUp("n1", "n2", "n3", "n4")
 	restartWith(fmt.Appendf(slices.Clone(config), "backup: {max_age: %v}\n", maxAge))
 	w.says(`newest complete set is \w+ old`, "status", "--addr", w.Endpoint(0))
 	<-due
 	w.shows("backups have stopped", "backup-old:warning", dsv.Healthy, "DSVBackupOld DSVWarning")
-	w.backUp("n1", "n2", "n3")
+	w.backUp("n1", "n2", "n3", "n4")
 	w.heals()
 
 	must(t, errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0)), os.WriteFile(file, config, 0o600), w.Node(0).Start()))
@@ -241,7 +241,7 @@ func TestStates(t *testing.T) {
 	w.ctl("log", "rebuild", "--yes", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
 	w.reaches("the log is rebuilt", dsv.Healthy)
 	w.alerts("the backups are from the old log", "DSVBackupOld DSVWarning")
-	w.backUp("n1", "n2", "n3")
+	w.backUp("n1", "n2", "n3", "n4")
 	w.heals()
 
 	must(t, errors.Join(w.PowerOff(), w.PowerOn(ctx)))

@@ -59,10 +59,12 @@ func TestBackupsAndUnaskedFindings(t *testing.T) {
 	w.backUp("n1", "n2")
 	notStored := filepath.Join(t.TempDir(), "dangling")
 	must(t, os.Symlink("missing/directory", notStored))
-	w.refuses(w.backupJob("n4", notStored), "no backup of n4 was made")
+	w.refuses(w.backupJob("n4", notStored), "does not exist")
 	w.says(`too few are known to restore the cluster \(n1 \w+, n2 \w+\)`, "status")
 	w.backUp("n3")
 	w.says(`newest complete set is \w+ old \(n1 \w+, n2 \w+, n3 \w+\)`, "status", "--addr", w.Endpoint(4))
+	w.says("dsvctl install --dir DIR --backups n4=PLACE,n5=PLACE", "status")
+	w.backUp("n4")
 
 	w.refuses(w.Ctl(ctx, "status", "--token-file", w.backupToken), "never sent")
 	w.refuses(w.Ctl(ctx, "token", "create", "--name", "x", "--verb", "backup", "--admin-token-file", w.backupToken), "lacks the right admin")

@@ -36,7 +36,7 @@ func TestJobsFollowALogRebuildAndEachOther(t *testing.T) {
 			w.t.Helper()
 			time.Sleep(5 * time.Second)
 			for _, job := range jobs {
-				advice, err := job.Advise(ctx, time.Now())
+				advice, err := job.Advise(ctx, recovery.Place{Newest: time.Now()})
 				if err != nil || !strings.Contains(advice.Due, want) || advice.Set.IsZero() == (want == "") {
 					w.t.Fatalf("%s advises %+v and %v, want %q", job.ID, advice, err, want)
 				}

@@ -40,7 +40,7 @@ type Options struct {
 	Out         string               // a directory, or s3://BUCKET[/PREFIX]
 	Together    bool                 // backups of k nodes may lie there
 	Incremental bool                 // leave out what the newest full backup there has
-	Verify      bool                 // read the file back, and keep it only if it has no damage
+	Job         bool                 // look at nothing outside Out, and keep the new file only if it can be read back
 	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
 }
 
@@ -76,7 +76,12 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		return "", fmt.Errorf("--out %s: %w", o.Out, err)
 	}
 	if len(files) == 0 {
-		o.Note("%s is new or empty: if it should have earlier backups, check its name and that it is mounted", o.Out)
+		o.Note("%s is empty: if it should have earlier backups, check its name and that it is mounted", o.Out)
+	}
+	stem := dir + c.Name + "-" + string(node)
+	neighbours, err := o.neighbours(ctx, p, files, stem)
+	if err != nil {
+		return "", fmt.Errorf("--out %s: %w", o.Out, err)
 	}
 	var file string
 	if err := ask(ctx, func(r *recovery.Reader) error {
@@ -84,7 +89,7 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 			return fmt.Errorf("it sent a backup of node %q of cluster %q, "+
 				"which does not match its name or the fingerprint in the --cluster file", r.Node, r.Cluster)
 		}
-		if err := o.checkSeparation(files, r.Header); err != nil {
+		if err := o.checkSeparation(neighbours.names(), r.Header); err != nil {
 			return err
 		}
 		if gap := r.Shortfall(); gap != "" {
@@ -96,7 +101,7 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 			o.Note("%s", text)
 		}
 		var base recovery.Index
-		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Header)
+		file, base = o.plan(ctx, files.names(), stem, r.Header)
 		err := p.put(ctx, file, func(w io.Writer) error {
 			if err := r.Copy(w, base); err != nil {
 				return err
@@ -105,9 +110,9 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 			if err != nil {
 				return err
 			}
-			return o.checkSeparation(files, r.Header)
+			return o.checkSeparation(files.names(), r.Header)
 		})
-		if err != nil || !o.Verify {
+		if err != nil || !o.Job {
 			return err
 		}
 		return verifyWritten(ctx, p, file, cmp.Or(c.Fingerprint, c.ID)) // The node counts the backup only after this.
@@ -115,6 +120,21 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
 	}
 	return file, nil
+}
+
+// neighbours returns the files from which a new backup must be kept apart. These are the files of its place, or those of
+// the whole bucket when somebody takes a node's first backup there by hand. The names of the node's backups begin with stem.
+func (o Options) neighbours(ctx context.Context, p storage, files listing, stem string) (listing, error) {
+	b, isBucket := p.(bucket)
+	hasBackup := slices.ContainsFunc(files.names(), func(file string) bool { return strings.HasPrefix(file, stem+"-") })
+	if !isBucket || o.Job || o.Together || hasBackup {
+		return files, nil
+	}
+	all, err := b.listAll(ctx)
+	if all == nil {
+		return files, err
+	}
+	return all, err
 }
 
 // verifyWritten reads a new backup back. It deletes one that fails, which would otherwise pass for the newest.
@@ -251,6 +271,9 @@ func Get(ctx context.Context, file, sum, dir string) error {
 			"To start this node from the backup, stop it and move that directory away")
 	}
 	return read(ctx, file, func(r *recovery.Reader) error {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
 		return directory{}.put(ctx, filepath.Join(dir, recovery.RestoreFile), func(w io.Writer) error {
 			got, err := copyFull(w, r)
 			if err == nil && !strings.EqualFold(got, sum) {

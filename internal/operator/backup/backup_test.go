@@ -44,11 +44,22 @@ func (s *site) must(err error) {
 	}
 }
 
+func newSite(t *testing.T) *site {
+	s := &site{T: t, Options: Options{Out: t.TempDir(), Note: t.Logf, Warn: t.Logf}, storage: directory{}, remove: os.Remove}
+	s.top.Cluster.Name, s.top.Log.Brokers = "prod", []string{"kafka:1"}
+	s.top.Nodes, _ = setup.ParseNodes("n1=a,n2=b,n3=c,n4=d,n5=e")
+	s.top.Keepers.Keepers, _ = setup.ParseKeepers("k1=f,k2=g,k3=h")
+	s.must(s.top.Check())
+	s.keys = setup.NewKeys(&s.top)
+	s.must(s.top.SignFirstConfig(s.keys))
+	return s
+}
+
 // everywhere runs a test with a directory, and under `make test-s3` with a bucket.
 func everywhere(t *testing.T, test func(*site)) {
 	for _, kind := range []string{"directory", "s3"} {
 		t.Run(kind, func(t *testing.T) {
-			s := &site{T: t, Options: Options{Out: t.TempDir() + "/new", Note: t.Logf, Warn: t.Logf}, storage: directory{}, remove: os.Remove}
+			s := newSite(t)
 			var err error
 			if kind == "s3" {
 				if os.Getenv("DSV_TEST_S3") == "" {
@@ -63,12 +74,6 @@ func everywhere(t *testing.T, test func(*site)) {
 					return b.RemoveObject(t.Context(), b.name, b.key(f), minio.RemoveObjectOptions{})
 				}
 			}
-			s.top.Cluster.Name, s.top.Log.Brokers = "prod", []string{"kafka:1"}
-			s.top.Nodes, _ = setup.ParseNodes("n1=a,n2=b,n3=c,n4=d,n5=e")
-			s.top.Keepers.Keepers, _ = setup.ParseKeepers("k1=f,k2=g,k3=h")
-			s.must(s.top.Check())
-			s.keys = setup.NewKeys(&s.top)
-			s.must(s.top.SignFirstConfig(s.keys))
 			test(s)
 		})
 	}
@@ -138,7 +143,7 @@ func (s *site) gives(file string, want []byte) {
 
 func (s *site) has(want ...string) {
 	s.Helper()
-	if got, err := s.list(s.Context(), s.Out+"/"); err != nil || !slices.Equal(got, want) {
+	if got, err := s.list(s.Context(), s.Out+"/"); err != nil || !slices.Equal(got.names(), want) {
 		s.Errorf("there lie %q, want %q: %v", got, want, err)
 	}
 }

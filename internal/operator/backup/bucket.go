@@ -83,30 +83,31 @@ const uploadPart = 16 << 20
 
 func (b bucket) key(file string) string { return strings.TrimPrefix(file, b.root) }
 
-// list returns all of the bucket, or dir alone if the credentials may see no more.
-func (b bucket) list(ctx context.Context, dir string) ([]string, error) {
-	files, err := b.under(ctx, "")
+func (b bucket) list(ctx context.Context, dir string) (listing, error) {
+	return b.objects(ctx, minio.ListObjectsOptions{Prefix: b.key(dir)})
+}
+
+// listAll returns all files of the bucket, or none if the credentials may see only a prefix.
+func (b bucket) listAll(ctx context.Context) (listing, error) {
+	files, err := b.objects(ctx, minio.ListObjectsOptions{Recursive: true})
 	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
-		return b.under(ctx, b.key(dir))
+		return nil, nil
 	}
 	return files, err
 }
 
-func (b bucket) under(ctx context.Context, prefix string) (files []string, _ error) {
+func (b bucket) objects(ctx context.Context, which minio.ListObjectsOptions) (files listing, _ error) {
 	err := b.inItsRegion(func(c *minio.Client) error {
-		files = nil
-		for o := range c.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		files = listing{}
+		for o := range c.ListObjectsIter(ctx, b.name, which) {
 			if o.Err != nil {
 				return o.Err
 			}
-			files = append(files, b.root+o.Key)
+			files[b.root+o.Key] = fmt.Sprint(o.Size, o.LastModified.UnixNano(), o.ETag, o.StorageClass)
 		}
 		return ctx.Err()
 	})
-	if err != nil {
-		return nil, err
-	}
-	return files, nil
+	return files, err
 }
 
 func (b bucket) open(ctx context.Context, file string) (body io.ReadCloser, _ error) {
@@ -136,17 +137,20 @@ func (b bucket) put(ctx context.Context, file string, write func(io.Writer) erro
 	})
 }
 
-// watchedReader notes whether anybody has begun to read it.
+// watchedReader notes whether anybody has begun to read it, and whether a read has failed.
 type watchedReader struct {
 	io.Reader
-	wasRead bool
+	wasRead, hasFailed bool
 }
 
 func (r *watchedReader) Read(p []byte) (int, error) {
 	r.wasRead = true
-	return r.Reader.Read(p)
+	n, err := r.Reader.Read(p)
+	r.hasFailed = r.hasFailed || err != nil && err != io.EOF
+	return n, err
 }
 
+// remove names no version. So a bucket with versioning keeps the file, which protects it from a compromised machine.
 func (b bucket) remove(ctx context.Context, file string) error {
 	return b.inItsRegion(func(c *minio.Client) error {
 		return c.RemoveObject(ctx, b.name, b.key(file), minio.RemoveObjectOptions{})

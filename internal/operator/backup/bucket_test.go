@@ -28,7 +28,7 @@ func useBucket(t *testing.T, root string) {
 	if err := s.put(t.Context(), file, writeContent); err != nil {
 		t.Fatal(err)
 	}
-	if files, err := s.list(t.Context(), root); err != nil || !slices.Equal(files, []string{file}) {
+	if files, err := s.list(t.Context(), root); err != nil || !slices.Equal(files.names(), []string{file}) {
 		t.Errorf("the list is %q, %v", files, err)
 	}
 	body, err := s.open(t.Context(), file)

@@ -1,43 +1,61 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
-	"errors"
+	"crypto/sha256"
 	"fmt"
-	"os"
-	"path"
+	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/custodian"
-	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// MakeIfDue is Make for a job that runs every few minutes. It takes a backup if the node says that one is due, and
-// otherwise returns "". Unless keep is 0, it then deletes the node's backups that are more than keep older than the
-// newest complete set.
+// MakeIfDue is Make for a job that runs every few minutes. It takes a backup if the node says that one is due, or if
+// the newest one cannot be read, and otherwise returns "". Unless keep is 0, it then deletes the node's backups that are
+// more than keep older than the newest complete set.
 func MakeIfDue(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options, keep time.Duration) (string, error) {
 	n, err := clientOf(c, node, author, key)
 	if err != nil {
 		return "", err
 	}
+	return o.runJob(ctx, c, node, n, keep)
+}
+
+// jobNode is the node of a job. recovery.Client implements it.
+type jobNode interface {
+	Advise(context.Context, recovery.Place) (recovery.Advice, error)
+	Backup(context.Context, func(*recovery.Reader) error) error
+}
+
+func (o Options) runJob(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, n jobNode, keep time.Duration) (string, error) {
 	j, err := o.openJob(ctx, c, node)
 	if err != nil {
+		_, _ = n.Advise(ctx, recovery.Place{Ending: true}) // The run fails whether or not the node hears of it.
 		return "", err
 	}
-	advice, err := n.Advise(ctx, j.newest())
+	advice, err := j.ask(ctx, n)
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("%s does not say whether a backup is due: %w", node, err)
 	case advice.Due != "":
 		o.Note("taking a backup, because %s", advice.Due)
 		return o.store(ctx, c, node, n.Backup)
+	case j.damage != nil:
+		return "", fmt.Errorf("the newest backup cannot be read, and a later run will replace it: %w", j.damage)
 	}
-	return "", j.prune(ctx, advice.Set, keep)
+
+	leftover, err := j.retain(ctx, advice.Set, keep)
+	if leftover == advice.Leftover {
+		return "", err
+	}
+	j.found.Ending, j.found.Leftover = true, leftover
+	_, adviseErr := n.Advise(ctx, j.found)
+	return "", cmp.Or(err, adviseErr)
 }
 
 // job is the place of a node's backups, as one run of its job finds it.
@@ -46,8 +64,11 @@ type job struct {
 	storage
 	clusterID string
 	node      dsv.NodeID
-	files     []string // all in the place
-	entries   []entry  // the node's backups, the oldest first
+	files     listing // all in the place
+	entries   []entry // the node's backups, the oldest first
+
+	found  recovery.Place // what the node is told
+	damage error          // why the newest backup cannot be read
 }
 
 func (o Options) openJob(ctx context.Context, c *custodian.Cluster, node dsv.NodeID) (*job, error) {
@@ -59,82 +80,43 @@ func (o Options) openJob(ctx context.Context, c *custodian.Cluster, node dsv.Nod
 	if err != nil {
 		return nil, fmt.Errorf("--out %s: %w", o.Out, err)
 	}
-	entries := slices.DeleteFunc(entriesIn(dirOf(o.Out), files), func(e entry) bool {
+	entries := slices.DeleteFunc(entriesIn(dirOf(o.Out), files.names()), func(e entry) bool {
 		return e.stem != c.Name+"-"+string(node) || e.time.After(time.Now()) // The clock was wrong for a later date.
 	})
 	return &job{Options: o, storage: p, clusterID: c.ID, node: node, files: files, entries: entries}, nil
 }
 
-// newest returns the time of the newest backup that has its base, or the zero time.
-func (j *job) newest() time.Time {
-	for _, e := range slices.Backward(j.entries) {
-		if e.base == "" || slices.Contains(j.files, e.base) {
-			return e.time
-		}
+// ask returns the node's advice. It reads the newest backup whole, unless the node remembers that the job has lately
+// done so with the same files.
+func (j *job) ask(ctx context.Context, n jobNode) (recovery.Advice, error) {
+	if len(j.entries) == 0 {
+		return n.Advise(ctx, j.found)
 	}
-	return time.Time{}
+	newest := j.entries[len(j.entries)-1]
+	sum := sha256.Sum256(fmt.Appendln(nil, newest.file, j.files[newest.file], j.files[newest.base]))
+	j.found = recovery.Place{Newest: newest.time, Stamp: fmt.Sprintf("%x", sum[:16])}
+	advice, err := n.Advise(ctx, j.found)
+	if err != nil || advice.Due != "" || advice.Verified {
+		return advice, err
+	}
+
+	j.found.Verified = true
+	if j.damage = j.verify(ctx, newest.file); j.damage != nil {
+		j.Note("%v", j.damage)
+		j.found = recovery.Place{}
+	}
+	return n.Advise(ctx, j.found)
 }
 
-// prune deletes what has expired. set is recovery.Advice.Set. Ages count from it and not from the present, so neither
-// failing sets nor a clock that jumps can make the last good backups expire.
-func (j *job) prune(ctx context.Context, set time.Time, keep time.Duration) error {
-	if keep == 0 || set.IsZero() {
-		return nil
-	}
-	if set.After(time.Now()) {
-		set = time.Now()
-	}
-	for _, e := range j.expired(set.Add(-max(keep, bundle.MinKeep))) {
-		if !j.isOwn(ctx, e.file) {
-			continue
+// verify reads a backup whole. It asks for no fingerprint, which the replacement of an operator key changes.
+func (j *job) verify(ctx context.Context, file string) error {
+	return read(ctx, file, func(r *recovery.Reader) error {
+		if !j.owns(r) {
+			return fmt.Errorf("it is not a backup of this cluster's node %s", j.node)
 		}
-		if err := j.remove(ctx, e.file); err != nil {
-			return fmt.Errorf("the old backup %s cannot be deleted: %w", e.file, err)
-		}
-		j.Note("deleted %s", e.file)
-	}
-	return j.removeAbandoned()
+		return r.Copy(io.Discard, nil)
+	})
 }
 
-// expired returns the backups from before cutoff, except the newest one and those that others build on. They come
-// newest first, so that an interruption leaves no backup without its base.
-func (j *job) expired(cutoff time.Time) []entry {
-	var expired []entry
-	needed := map[string]bool{}
-	for i, e := range slices.Backward(j.entries) {
-		if i == len(j.entries)-1 || !e.time.Before(cutoff) || needed[e.file] {
-			needed[e.base] = true
-		} else {
-			expired = append(expired, e)
-		}
-	}
-	return expired
-}
-
-// isOwn reports whether a file is a backup of this node, and not of a cluster with the same name.
-func (j *job) isOwn(ctx context.Context, file string) bool {
-	f, err := j.open(ctx, file)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	r, err := recovery.NewReader(f)
-	return err == nil && r.ClusterID == j.clusterID && r.Node == j.node
-}
-
-// removeAbandoned deletes what killed commands have left in a directory.
-func (j *job) removeAbandoned() error {
-	if _, ok := j.storage.(directory); !ok {
-		return nil
-	}
-	var errs []error
-	for _, file := range j.files {
-		if !strings.HasPrefix(path.Base(file), pendingPrefix) {
-			continue
-		}
-		if info, err := os.Lstat(file); err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()) > bundle.MinKeep {
-			errs = append(errs, os.Remove(file))
-		}
-	}
-	return errors.Join(errs...)
-}
+// owns reports whether a backup is of the job's node, and not of a cluster with the same name.
+func (j *job) owns(r *recovery.Reader) bool { return r.ClusterID == j.clusterID && r.Node == j.node }

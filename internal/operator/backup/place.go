@@ -55,7 +55,7 @@ func Newest(ctx context.Context, place string) ([]string, error) {
 	}
 	files, err := p.list(ctx, dirOf(place))
 	newest := map[string]entry{}
-	for _, e := range entriesIn(dirOf(place), files) {
+	for _, e := range entriesIn(dirOf(place), files.names()) {
 		// A date in the future comes from a clock that was wrong, and would hide all later backups.
 		if _, has := newest[e.stem]; !has || time.Until(e.time) < time.Hour {
 			newest[e.stem] = e

@@ -4,26 +4,34 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // storage is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
 type storage interface {
-	// list returns the files that lie in the same storage as those in dir, in order. dir ends with a slash.
-	list(ctx context.Context, dir string) ([]string, error)
+	// list returns the files in dir, which ends with a slash.
+	list(ctx context.Context, dir string) (listing, error)
 	open(ctx context.Context, file string) (io.ReadCloser, error)
 	// put makes a file. It appears only if write returns no error.
 	put(ctx context.Context, file string, write func(io.Writer) error) error
 	remove(ctx context.Context, file string) error
 }
+
+// listing has a text for each file, which changes when the file does.
+type listing map[string]string
+
+// names returns the files in order.
+func (l listing) names() []string { return slices.Sorted(maps.Keys(l)) }
 
 func storageOf(path string) (storage, error) {
 	rest, ok := strings.CutPrefix(path, "s3://")
@@ -41,12 +49,18 @@ type directory struct{}
 // pendingPrefix begins the name of a file that is still being written, or whose command was killed.
 const pendingPrefix = ".backup-"
 
-func (directory) list(_ context.Context, dir string) (files []string, err error) {
+func (directory) list(_ context.Context, dir string) (listing, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
+		return nil, dsv.Invalid(dir, "does not exist, and a new one could lie on the wrong disk: mount its share, or create it")
 	}
-	return lists.Map(entries, func(e os.DirEntry) string { return dir + e.Name() }), err
+	files := listing{}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil { // Otherwise it was deleted just now.
+			files[dir+e.Name()] = fmt.Sprint(info.Size(), info.ModTime().UnixNano(), info.Mode())
+		}
+	}
+	return files, err
 }
 
 func (directory) open(_ context.Context, file string) (io.ReadCloser, error) {
@@ -54,9 +68,6 @@ func (directory) open(_ context.Context, file string) (io.ReadCloser, error) {
 }
 
 func (directory) put(_ context.Context, file string, write func(io.Writer) error) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
 	f, err := os.CreateTemp(filepath.Dir(file), pendingPrefix)
 	if err != nil {
 		return err

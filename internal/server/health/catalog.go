@@ -250,6 +250,10 @@ var (
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
 	// BackupOld means that no recent set of backups can be restored, or that a backup job fails.
 	BackupOld = define("backup-old", Warning, "operate/backups", noEffect)
+	// NoSpareBackup means that a restore would need every one of the recent backups.
+	NoSpareBackup = define("no-spare-backup", Warning, "operate/backups", noEffect)
+	// BackupsStay means that a backup job cannot get rid of expired backups.
+	BackupsStay = define("backups-stay", Warning, "operate/backups", noEffect)
 	// TokenExpires means that a token will soon expire. Its findings only count such tokens, and never name them.
 	TokenExpires = define("token-expires", Warning, "guide/access", noEffect)
 	// Practice means that the cluster was restored for practice.

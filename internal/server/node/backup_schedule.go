@@ -54,8 +54,8 @@ func (f backupFacts) reason(now time.Time) string {
 		return "the cluster's keys, members, level or log have changed"
 	case began.Before(now.Add(-dailyBackupAt).Truncate(day).Add(dailyBackupAt)):
 		return "the daily backup is due"
-	case f.newestFile.Before(began.Add(-fileDateTolerance)):
-		return "the destination lacks the node's newest backup"
+	case f.own.isNewerThan(f.newestFile):
+		return "the destination lacks the node's newest backup, or that cannot be read"
 	case f.cluster.NoSet:
 		return "the newest backups do not fit together"
 	}
@@ -132,7 +132,16 @@ func (s *backupSchedule) pause(now time.Time) {
 }
 
 // adviseBackupJob implements recovery.Source.Advise.
-func (n *Node) adviseBackupJob(newestFile time.Time, inSync bool) recovery.Advice {
+func (n *Node) adviseBackupJob(place recovery.Place, inSync bool) recovery.Advice {
+	now := time.Now()
+	advice := n.backups.place.note(now, place)
+	if n.backups.checkAgainst(n.cfg.Node.ID, place) {
+		advice.Verified = false
+	}
+	if place.Ending {
+		return advice
+	}
+
 	answers := map[dsv.NodeID]*wire.Info{}
 	for _, m := range n.members.all() {
 		if info := n.monitor.lastInfo(m.ID); info != nil && m.ID != n.cfg.Node.ID {
@@ -142,24 +151,23 @@ func (n *Node) adviseBackupJob(newestFile time.Time, inSync bool) recovery.Advic
 	facts := backupFacts{
 		own:        n.backups.newestOf(n.cfg.Node.ID),
 		outdated:   n.backupOutdated(),
-		newestFile: newestFile,
+		newestFile: place.Newest,
 		cluster:    nodeView{n}.Backups(answers),
 	}
-	now := time.Now()
 	reason := facts.reason(now)
 	switch {
 	case n.seal.isSet():
 	case n.schedule.admit(now, reason != "", inSync):
-		return recovery.Advice{Due: reason}
+		advice.Due = reason
 	case reason == "" && facts.cluster.Problem() == nil:
-		return recovery.Advice{Set: facts.cluster.Restorable}
+		advice.Set = facts.cluster.Restorable
 	}
-	return recovery.Advice{}
+	return advice
 }
 
-// failingBackupJob returns the finding about the node's installed backup job, or nil. A job that fails cannot report
+// backupJobFinding returns the finding about the node's backup job, or nil. An installed job that fails cannot report
 // that, so the node goes by the lack of good runs.
-func (n *Node) failingBackupJob() *health.Finding {
+func (n *Node) backupJobFinding() *health.Finding {
 	if n.opened.Load() == nil || n.seal.isSet() {
 		n.schedule.noteGoodRun(time.Now())
 		return nil
@@ -172,7 +180,10 @@ func (n *Node) failingBackupJob() *health.Finding {
 		return info.ModTime(), true
 	})
 	if since.IsZero() {
-		return nil
+		return n.backups.place.finding(time.Now())
+	}
+	if n.backups.place.isSilent(time.Now()) { // A job whose share is gone does not even start.
+		n.backups.checkAgainst(n.cfg.Node.ID, recovery.Place{})
 	}
 	return health.BackupOld.Newf("has a backup job that has not finished a run since %s: see journalctl -u 'dsv-backup*' on its machine",
 		since.UTC().Format(time.RFC3339))

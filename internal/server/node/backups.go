@@ -25,6 +25,8 @@ const (
 	// maxBackupClockLead is how far ahead of this node's clock a backup may be dated. A later date would hide that
 	// backups have stopped.
 	maxBackupClockLead = 5 * time.Minute
+	// lostEra is what a node reports as the membership of a backup that cannot be read. It matches no CONFIG.
+	lostEra = 0
 )
 
 // backupLedger remembers the newest complete backup of each member, also of one that is down. Each member reports only
@@ -35,6 +37,8 @@ type backupLedger struct {
 	content  ledgerContent
 	changed  chan struct{}
 	lastTrim time.Time // see recovery.RestorableUntil
+
+	place backupPlace // of this node's own backups
 }
 
 type ledgerContent struct {
@@ -56,10 +60,17 @@ type storedBackup struct {
 	Coverage       []byte `json:"coverage,omitempty"` // see recovery.Header
 	// ProtectionHash is the result of recovery.ProtectionHash, or 0 if a node of release 0.4 has recorded the backup.
 	ProtectionHash uint64 `json:"protection,omitempty"`
+	// Lost says that the node's job cannot read the backup.
+	Lost bool `json:"lost,omitempty"`
 
 	// A node knows the following only of its own backup, and not if release 0.5 has recorded that.
 	KeysHash     uint64 `json:"keys,omitempty"`      // see recovery.KeysHash
 	StoredMicros int64  `json:"stored_us,omitempty"` // when the client confirmed the backup
+}
+
+// isNewerThan reports whether a file of this date is from an earlier backup than b.
+func (b storedBackup) isNewerThan(file time.Time) bool {
+	return file.Before(time.UnixMicro(b.Micros).Add(-fileDateTolerance))
 }
 
 func inFuture(t time.Time) bool { return time.Until(t) > maxBackupClockLead }
@@ -90,18 +101,45 @@ func (l *backupLedger) newestOf(node dsv.NodeID) storedBackup {
 	return l.content.Nodes[node]
 }
 
-// add stores a backup if it is the newest of its node.
+// add stores a backup if it is the newest of its node, or if that one is lost or found again.
 func (l *backupLedger) add(node dsv.NodeID, b storedBackup) {
 	if b.Micros <= 0 || inFuture(time.UnixMicro(b.Micros)) {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	known := l.content.Nodes[node].Micros
-	if b.Micros > known || inFuture(time.UnixMicro(known)) {
-		l.content.Nodes[node] = b
-		l.markChanged()
+	known := l.content.Nodes[node]
+	isNewer := b.Micros > known.Micros || inFuture(time.UnixMicro(known.Micros))
+	if isNewer || b.Micros == known.Micros && b.Lost != known.Lost {
+		l.put(node, b)
 	}
+}
+
+// put stores a backup. One that is lost takes with it the set to which it may belong, and summary then looks for
+// another. The caller holds l.mu.
+func (l *backupLedger) put(node dsv.NodeID, b storedBackup) {
+	l.content.Nodes[node] = b
+	if b.Lost && !time.UnixMicro(b.Micros).Before(l.content.Restorable) {
+		l.content.Restorable = time.Time{}
+		l.content.Seen = time.Time{}
+		l.content.Protected = nil
+	}
+	l.markChanged()
+}
+
+// checkAgainst reports whether the newest backup of a node is lost, by what its job has found. A lost one counts again
+// once the job has verified it, or has merely found it if the job is too old for that.
+func (l *backupLedger) checkAgainst(node dsv.NodeID, place recovery.Place) (lost bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b, known := l.content.Nodes[node]
+	unverified := place.Stamp != "" && !place.Verified
+	lost = known && (b.isNewerThan(place.Newest) || b.Lost && unverified)
+	if lost != b.Lost {
+		b.Lost = lost
+		l.put(node, b)
+	}
+	return lost
 }
 
 // outdated reports whether the newest backup of a node has another recovery.KeysHash. A backup without one is assumed
@@ -138,7 +176,12 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	defer l.mu.Unlock()
 	membershipHash := recovery.MembershipHash(conf)
 	newest, sameMembership := map[dsv.NodeID]time.Time{}, map[dsv.NodeID]recovery.CompleteBackup{}
+	lost := map[dsv.NodeID]time.Time{}
 	for node, b := range l.content.Nodes {
+		if b.Lost {
+			lost[node] = time.UnixMicro(b.Micros).UTC()
+			continue
+		}
 		newest[node] = time.UnixMicro(b.Micros).UTC()
 		if b.MembershipHash == membershipHash && !inFuture(newest[node]) {
 			sameMembership[node] = recovery.CompleteBackup{Time: newest[node], Coverage: b.Coverage}
@@ -171,6 +214,7 @@ func (l *backupLedger) summary(conf meta.Config) status.Backups {
 	noSet := len(since) > 0 && conf.MinHolders(since) >= conf.Q.K
 	return status.Backups{
 		Newest:       newest,
+		Lost:         lost,
 		Restorable:   l.content.Restorable,
 		OtherMembers: !l.content.Restorable.IsZero() && l.content.MembershipHash != membershipHash,
 		NoSet:        noSet,
@@ -268,6 +312,7 @@ func (p nodeView) Backups(answers map[dsv.NodeID]*wire.Info) status.Backups {
 	for node, info := range answers {
 		reported := storedBackup{Micros: info.GetBackupUs(), MembershipHash: info.GetBackupEra(), Coverage: info.GetBackupCoverage()}
 		reported.ProtectionHash = info.GetBackupProtection()
+		reported.Lost = reported.MembershipHash == lostEra
 		p.n.backups.add(node, reported)
 	}
 	p.n.backups.setLastTrim(p.n.Replica().Shards.LastTrim())

@@ -114,3 +114,35 @@ func TestLedgerKnowsWhichPrefixesNoSetHas(t *testing.T) {
 	backUp("nor is that of a node that lags", "n3", 40, before, "pay")
 	backUp("a new set has it", "n2", 50, recovery.ProtectionHash(conf))
 }
+
+func TestASetCountsOnlyWhileItsFilesCanBeRead(t *testing.T) {
+	conf := meta.Config{Q: dsv.Quorum{N: 3, K: 2, W: 3}, Members: []dsv.NodeID{"n1", "n2", "n3"}}
+	conf.Holders = append(conf.Holders, conf.Members)
+	l := new(backupLedger)
+	_ = l.init(nil)
+	taken := time.Now().Truncate(time.Second)
+	backup := storedBackup{Micros: taken.UnixMicro(), MembershipHash: recovery.MembershipHash(conf)}
+	for _, node := range conf.Members {
+		l.add(node, backup)
+	}
+	want := func(when string, lost int, hasSet bool) {
+		t.Helper()
+		if b := l.summary(conf); len(b.Lost) != lost || b.Restorable.Equal(taken) != hasSet {
+			t.Errorf("%s: %+v", when, b)
+		}
+	}
+	want("at first", 0, true)
+	l.add("n2", storedBackup{Micros: backup.Micros, Lost: true})
+	want("another node reports a loss", 1, true)
+	l.checkAgainst("n1", recovery.Place{})
+	want("the own job finds nothing", 2, false)
+	l.checkAgainst("n1", recovery.Place{Newest: taken, Stamp: "s"})
+	want("it sees a file again", 2, false)
+	l.checkAgainst("n1", recovery.Place{Newest: taken, Stamp: "s", Verified: true})
+	want("it has verified that", 1, true)
+	l.add("n2", backup)
+	want("the other node has found its backup", 0, true)
+	l.checkAgainst("n1", recovery.Place{})
+	l.checkAgainst("n1", recovery.Place{Newest: taken})
+	want("a job of release 0.6 has found its file", 0, true)
+}

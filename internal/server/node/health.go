@@ -158,7 +158,7 @@ func (n *Node) findings() []*health.Finding {
 	if f := n.failingIssuers(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	if f := n.failingBackupJob(); f != nil {
+	if f := n.backupJobFinding(); f != nil {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
 	found = append(found, n.exposedCredentials()...)

@@ -29,6 +29,9 @@ func (n *Node) describe(info *wire.Info) {
 	info.Diskless = n.diskless()
 	backup := n.backups.newestOf(n.cfg.Node.ID)
 	info.BackupUs, info.BackupEra = backup.Micros, backup.MembershipHash
+	if backup.Lost {
+		info.BackupEra = lostEra
+	}
 	info.BackupCoverage = backup.Coverage
 	info.BackupProtection = backup.ProtectionHash
 	info.BackupOutdated = n.backupOutdated()
@@ -50,7 +53,7 @@ func (n *Node) describe(info *wire.Info) {
 	if f := n.failingIssuers(); f != nil {
 		addWarning(info, f)
 	}
-	if f := n.failingBackupJob(); f != nil {
+	if f := n.backupJobFinding(); f != nil {
 		addWarning(info, f)
 	}
 

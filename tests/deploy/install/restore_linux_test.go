@@ -100,6 +100,7 @@ func TestRestoreForPractice(t *testing.T) {
 // backUp makes a set whose backups differ. That of n1 is incremental.
 func (s *site) backUp() {
 	const backUp = "dsvctl backup n%d --out site-%[1]d --cluster prod/people/cluster.yaml --admin-token-file prod/admin.token"
+	s.expect(0, "mkdir site-1 site-2 site-3")
 	s.expect(0, fmt.Sprintf(backUp, 1))
 	s.expect(0, "printf late | dsvctl secret create -n team/app LATE -")
 	s.await("dsvctl status")

@@ -144,6 +144,7 @@ ready
 kubectl delete node machine-2
 
 step "all is lost but three backups"
+mkdir backup-n{1,3,4}
 for id in n1 n3 n4; do DSV_ADMIN_TOKEN_FILE=prod/admin.token dsvctl backup $id --out backup-$id --cluster prod/people/cluster.yaml; done
 helm uninstall prod --wait --cascade foreground
 kubectl delete pvc,secret --all

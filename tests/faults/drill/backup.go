@@ -39,6 +39,11 @@ func (d *drill) backup() {
 	d.Step("nine processes are up", d.start)
 	backUp := func(ctx context.Context) error {
 		for i, place := range []string{safe("site-a"), safe("site-b"), cmp.Or(*bucket, safe("site-c"))} {
+			if place != *bucket {
+				if err := os.MkdirAll(place, 0o700); err != nil {
+					return err
+				}
+			}
 			var said bytes.Buffer
 			cmd := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().CustodianCluster())
 			cmd.Stderr = &said

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"os"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -39,7 +39,11 @@ func (d *drill) uselessBackup(ctx context.Context) error {
 		}
 		return strings.TrimSpace(out.String()), nil
 	}
-	file, err := warns("backup", "n7", "--out", filepath.Join(d.dir, "site-a"))
+	place, err := os.MkdirTemp(d.dir, "site-")
+	if err != nil {
+		return err
+	}
+	file, err := warns("backup", "n7", "--out", place)
 	if err == nil {
 		_, err = warns("backup", "verify", file)
 	}

@@ -141,6 +141,7 @@ func (j *job) restore() {
 	j.healthy()
 	old := j.Layout()
 	for _, id := range []string{"n2", "n3", "n4"} {
+		j.must(os.MkdirAll(j.path("safe-"+id), 0o700))
 		out := j.ctl("backup", id, "--incremental", "--out", j.path("safe-"+id), "--cluster", old.CustodianCluster())
 		j.options.Restore = append(j.options.Restore, regexp.MustCompile(`(?m)^/\S+\.dsvbackup$`).FindString(out))
 	}

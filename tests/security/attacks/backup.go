@@ -22,7 +22,11 @@ const backups = "backups/*/*.dsvbackup"
 func (w *world) backUp(ctx context.Context) error {
 	lay := w.c.Layout()
 	for _, id := range []string{"n1", "n2", "n3"} {
-		if out, err := w.c.Ctl(ctx, "backup", id, "--out", filepath.Join(lay.Dir, "backups", id), "--cluster", lay.CustodianCluster()).CombinedOutput(); err != nil {
+		place := filepath.Join(lay.Dir, "backups", id)
+		if err := os.MkdirAll(place, 0o700); err != nil {
+			return err
+		}
+		if out, err := w.c.Ctl(ctx, "backup", id, "--out", place, "--cluster", lay.CustodianCluster()).CombinedOutput(); err != nil {
 			return fmt.Errorf("dsvctl backup: %w: %s", err, out)
 		}
 	}

@@ -35,7 +35,8 @@ sign the request, and is never sent. dsvctl status shows the age of the backups.
 
 dsvctl install sets up jobs that run this command. For a job of your own, run it
 every few minutes with --job due: it then takes a backup daily and after each
-change that needs one, in step with the other jobs, and verifies the file.
+change that needs one, in step with the other jobs. It verifies each new file,
+and replaces one that is damaged later.
 
 S3 is Amazon's, unless AWS_ENDPOINT_URL_S3 names another. Credentials come from
 AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or the role of the pod
@@ -70,7 +71,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 	}
 	signing.AdminFlag(a, c)
 	job.register(c)
-	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
+	c.Flags().StringVar(&o.Out, "out", "", "existing directory for the backup, or s3://BUCKET/PREFIX")
 	c.Flags().BoolVar(&o.Together, "together", false, "allow one directory or bucket to hold enough backups to rebuild secrets (k or more nodes)")
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, "+
 		"which you must keep; if that is over a week old, take a full backup")

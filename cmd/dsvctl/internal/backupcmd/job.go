@@ -75,7 +75,7 @@ func (j *jobFlags) withKey(a *cmdutil.App, use func(author string, key ed25519.P
 func (j *jobFlags) run(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o backup.Options) (string, error) {
 	if j.when != "" {
 		o.Incremental = true
-		o.Verify = true
+		o.Job = true
 	}
 	if j.when == jobDue {
 		return backup.MakeIfDue(ctx, c, node, author, key, o, j.keep)
