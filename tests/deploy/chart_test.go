@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"os"
@@ -43,6 +44,15 @@ func helmTemplate(chart string, args ...string) *exec.Cmd {
 	return exec.Command("helm", slices.Concat([]string{"template", "prod", chart, "--namespace=dsv"}, args)...)
 }
 
+// backupValues returns the flag that gives the nodes from n1 on these buckets.
+func backupValues(buckets ...string) string {
+	var values []string
+	for i, bucket := range buckets {
+		values = append(values, fmt.Sprintf("backup.nodes.n%d.out=s3://%s/dsv,backup.nodes.n%[1]d.envSecret=%[2]s", i+1, bucket))
+	}
+	return "--set=" + strings.Join(values, ",")
+}
+
 // decodeAll returns the documents of a YAML text.
 func decodeAll[T any](t *testing.T, text string) []T {
 	t.Helper()
@@ -72,10 +82,10 @@ func TestChart(t *testing.T) {
 			[]string{"minAvailable: 6", "--format, ocsf", `secretName: "prod-audit"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{three, image, "--set=stores.n1.driver=postgres,stores.n1.volume=false,stores.n1.secret=db,stores.n2.driver=etcd"},
 			[]string{"DSV_STORE_DRIVER, value: postgres", "{name: data, emptyDir: {}}", `secretName: "db"`, "/etc/dsv-store"}},
-		{[]string{three, image, "--set=backup.nodes.n2.out=s3://b/dsv,backup.nodes.n2.envSecret=b,backup.nodes.n2.serviceAccountName=role"},
-			[]string{"minAvailable: 6", "name: prod-backup-n2", `--out, "s3://b/dsv"`, `serviceAccountName: "role"`}},
-		{[]string{three, image, "--set=backup.nodes.n2.out=s3://b/dsv,backup.nodes.n2.envSecret=b,backup.nodes.n2.caSecret=private-ca"},
-			[]string{"SSL_CERT_DIR, value: /etc/dsv-s3-ca", "mountPath: /etc/dsv-s3-ca", `secretName: "private-ca"`}},
+		{[]string{three, image, backupValues("a", "b", "c"), "--set=backup.nodes.n2.serviceAccountName=role"},
+			[]string{"minAvailable: 6", "name: prod-backup-n2", `--job, due, --out, "s3://b/dsv"`, `serviceAccountName: "role"`}},
+		{[]string{three, image, backupValues("a", "b", "c"), "--set=backup.nodes.n2.caSecret=private-ca,backup.schedule=@hourly"},
+			[]string{"--job, now", "SSL_CERT_DIR, value: /etc/dsv-s3-ca", "mountPath: /etc/dsv-s3-ca", `secretName: "private-ca"`}},
 		{[]string{three, image, "--set=keeper.metrics.from[0].podSelector.matchLabels.app=prometheus",
 			"--set=node.env[0].name=A,node.env[0].value=b,node.serviceAccountAnnotations.role=arn"},
 			[]string{`METRICS_LISTEN, value: ":8411"`, "prod-keeper-metrics", `{"name":"A","value":"b"}`, `annotations: {"role":"arn"}`}},
@@ -106,6 +116,8 @@ func TestChart(t *testing.T) {
 		"stores.k1: cluster.yaml has no node":       {four, image, "--set=stores.k1.driver=etcd"},
 		"missing property 'driver'":                 {four, image, "--set=stores.n1.volume=false"},
 		"n9, which is no node":                      {four, image, "--set=backup.nodes.n9.out=s3://b,backup.nodes.n9.envSecret=b"},
+		"one lost bucket is too many":               {four, image, backupValues("a", "b")},
+		"2 nodes into the bucket a":                 {four, image, backupValues("a", "a", "b", "c")},
 		"rotation/fingerprint":                      {four, image, "--set=rotation.fingerprint=5e1f"},
 		"needs rotation.gatewayTokenFile":           {four, image, "--set=rotation.secret=r,rotation.fingerprint=" + strings.Repeat("5e1f", 16)},
 		"cluster.yaml has no keeper":                {four, image, "--set=keeper.beside.n1=n2"},
@@ -178,7 +190,7 @@ func TestReleasedChartNamesItsImage(t *testing.T) {
 	run(t, exec.Command(script, released, dir))
 	chart := filepath.Join(dir, "dsv-"+version.Release+".tgz")
 	five := clusterValues(t, fiveNodes)
-	const jobs = "--set=auditExport.secret=a,rotation.secret=r,backup.nodes.n1.out=s3://b,backup.nodes.n1.envSecret=b"
+	jobs := backupValues("a", "b", "c", "d") + ",auditExport.secret=a,rotation.secret=r"
 	for want, args := range map[string][]string{released: {five, jobs}, "example.com/dsv:1": {five, jobs, image}} {
 		images := regexp.MustCompile(` image: .*`).FindAllString(run(t, helmTemplate(chart, args...)), -1)
 		if !slices.Equal(slices.Compact(images), []string{` image: "` + want + `"`}) {

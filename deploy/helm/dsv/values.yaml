@@ -47,8 +47,10 @@ auditExport:
 backup:
   # The name of a Secret with the files token and cluster.yaml.
   secret: dsv-backup
-  schedule: "0 2 * * *" # in UTC
-  # At least k nodes, like n1: {out: "s3://site-a/dsv", envSecret: site-a}. That Secret has the AWS_ variables.
+  # Empty has the jobs ask every five minutes whether a backup is due or damaged. With a schedule in UTC, each run takes one.
+  schedule: ""
+  # Each node with a bucket of its own, like n1: {out: "s3://site-a/dsv", envSecret: site-a}. Of five, four are the fewest.
+  # That Secret has the AWS_ variables.
   # caSecret names a Secret with the file ca.crt, for an S3 service with a private CA.
   # serviceAccountName gives a job the role of that account. Empty is off.
   nodes: {}

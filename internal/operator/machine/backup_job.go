@@ -6,18 +6,15 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/deploy/systemd"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/identity"
@@ -81,39 +78,7 @@ func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) err
 	if bundle.Bucket(job.Place) != "" {
 		return m.writeDropIn(BackupService, "")
 	}
-	dir := filepath.Clean(job.Place)
-	if err := m.preparePlace(ctx, dir, cfg.Cluster.Name+"-"+string(cfg.Node.ID), user); err != nil {
-		return err
-	}
-	return m.writeDropIn(BackupService, placeDropIn(dir, m.mountPointsOf(ctx, dir)))
-}
-
-// placeDropIn lets the job write to dir, but only while one of points is mounted. Otherwise its backups would go to
-// the system disk, and count as good. The check looks at the mounts of process 1, since the job's sandbox always
-// makes dir a mount point.
-func placeDropIn(dir string, points []string) string {
-	const text = `[Unit]
-RequiresMountsFor=%[1]s
-
-[Service]
-ReadWritePaths=%[1]s
-ExecStartPre=+/bin/sh -c '{ %[2]s; } >/dev/null || { echo "no share is mounted for %[1]s, so no backup is taken: mount it"; exit 1; }'
-`
-	checks := lists.Map(points, func(point string) string { return "findmnt --task 1 --mountpoint " + point })
-	return fmt.Sprintf(text, dir, strings.Join(checks, " || "))
-}
-
-// mountPointsOf returns where the share with dir is mounted. If none is, it returns all places where one could be.
-func (m *Machine) mountPointsOf(ctx context.Context, dir string) (points []string) {
-	for point := dir; point != filepath.Dir(point); point = filepath.Dir(point) {
-		if m.Live {
-			if _, err := m.Run(ctx, "findmnt", "--mountpoint", point); err == nil {
-				return []string{point}
-			}
-		}
-		points = append(points, point)
-	}
-	return points
+	return m.preparePlace(ctx, filepath.Clean(job.Place), cfg.Cluster.Name+"-"+string(cfg.Node.ID), user)
 }
 
 // ensureJobKey makes the job's key unless the node knows the present one. The private half never leaves the machine.
@@ -185,47 +150,6 @@ func (m *Machine) writeJobUnits() error {
 		}
 	}
 	return nil
-}
-
-// preparePlace makes the directory for the backups, and gives it to the job's user unless it has files of others.
-// The names of the node's backups begin with stem.
-func (m *Machine) preparePlace(ctx context.Context, dir, stem string, user Owner) error {
-	if point := m.unmounted(ctx, dir); point != "" {
-		return fmt.Errorf("%s is in /etc/fstab, and is not mounted, so the backup job cannot write to %s. Mount it, and install again", point, dir)
-	}
-	_ = adoptPlace(m.Path(dir), stem, user) // A share may refuse root, and still let the job write.
-	if info, err := os.Stat(m.Path(dir)); err != nil || OwnerOf(info).UID != user.UID {
-		m.Printf("WARNING: %s does not belong to the user %s: make sure that this user can write there", dir, backupUser)
-	}
-	if !m.Live {
-		return nil
-	}
-	if point, _ := m.Run(ctx, "findmnt", "--noheadings", "--output", "TARGET", "--target", dir); point == "/" {
-		m.Printf("WARNING: %s is on this machine's system disk, so the job takes no backups until you mount a share there", dir)
-	}
-	return nil
-}
-
-// adoptPlace gives a directory and its files to the job's user, if these are all backups of one node. A machine that
-// was installed anew finds them under the number that the user had on the machine before.
-func adoptPlace(dir, stem string, user Owner) error {
-	names, err := dataIn(dir)
-	isForeign := func(name string) bool {
-		isBackup := strings.HasPrefix(name, stem+"-") && strings.HasSuffix(name, ".dsvbackup")
-		return !isBackup && !strings.HasPrefix(name, ".backup-")
-	}
-	if err != nil || slices.ContainsFunc(names, isForeign) {
-		return err
-	}
-	if info, err := os.Stat(dir); err == nil && len(names) > 0 && OwnerOf(info).UID == user.UID {
-		return nil
-	}
-	for _, name := range names {
-		if err := os.Lchown(filepath.Join(dir, name), user.UID, user.GID); err != nil {
-			return err
-		}
-	}
-	return makePrivateFolder(dir, user)
 }
 
 // startBackupJob enables and starts the timer. An enabled one is started too, since a rollback to a package without

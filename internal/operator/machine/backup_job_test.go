@@ -1,8 +1,11 @@
 package machine
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
@@ -28,15 +31,38 @@ func TestANewMachineAdoptsOnlyItsOwnNodesBackups(t *testing.T) {
 
 func TestTheJobRunsOnlyWhileItsShareIsMounted(t *testing.T) {
 	need.Program(t, "findmnt")
-	passes := func(dir string) bool {
-		text := placeDropIn(dir, new(Machine).mountPointsOf(t.Context(), dir))
-		_, check, _ := strings.Cut(text, "ExecStartPre=+")
-		return exec.Command("sh", "-c", check).Run() == nil
+	for dir, want := range map[string]bool{"/proc": true, "/proc/sys": false, "/no-such-share/n1": false} {
+		_, check, _ := strings.Cut(placeDropIn(dir, possibleShares(dir)), "ExecStartPre=+")
+		if passes := exec.Command("sh", "-c", check).Run() == nil; passes != want {
+			t.Errorf("the guard of %s passes: %v", dir, passes)
+		}
 	}
-	if !passes("/proc/sys") {
-		t.Error("the job refuses a folder below a mount point")
-	}
-	if passes("/no-such-share/n1") {
-		t.Error("the job writes to the system disk")
+}
+
+func TestALocalDiskAboveThePlaceIsNoShare(t *testing.T) {
+	for _, c := range []struct{ dir, point, kind, fstab, want string }{
+		{dir: "/mnt/site-a", point: "/mnt", kind: "ext4"},
+		{dir: "/mnt", point: "/mnt", kind: "ext4"},
+		{dir: "/mnt/site-a", point: "/mnt", kind: "nfs4", fstab: "/mnt/site-a"},
+		{dir: "/mnt/site-a", point: "/mnt/site-a", kind: "ext4", want: "/mnt/site-a"},
+		{dir: "/mnt/site-a/dsv", point: "/mnt/site-a", kind: "nfs4", want: "/mnt/site-a"},
+	} {
+		m := &Machine{Live: true, Run: func(_ context.Context, _ string, args ...string) (string, error) {
+			inFstab := args[0] == "--fstab" && args[2] == c.fstab
+			mounted := args[1] == c.point && (len(args) == 2 || slices.Contains(strings.Split(args[3], ","), c.kind))
+			if inFstab || mounted {
+				return "", nil
+			}
+			return "", errors.New("no such mount")
+		}}
+		mounts, missing := m.findShare(t.Context(), c.dir)
+		if (missing == nil) != (c.want != "") || missing == nil && (len(mounts) != 1 || mounts[0][1] != c.want) {
+			t.Errorf("%+v: the guard looks for %q: %v", c, mounts, missing)
+		}
+		for _, args := range mounts {
+			if _, err := m.Run(t.Context(), "findmnt", args...); err == nil && missing != nil {
+				t.Errorf("%+v: the guard passes by %q", c, args)
+			}
+		}
 	}
 }

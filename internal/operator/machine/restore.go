@@ -65,6 +65,9 @@ func (m *Machine) Inspect(ctx context.Context, b *bundle.Bundle) (Inspection, er
 			return in, err
 		}
 	}
+	if err := m.checkShare(ctx, b.BackupJob); err != nil {
+		in.obstacle("%v, or leave this node out there", err)
+	}
 	if len(in.Obstacles) > 0 {
 		return in, nil
 	}

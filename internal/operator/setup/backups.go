@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"slices"
 	"strings"
 
@@ -62,43 +61,39 @@ func (t *Topology) checkBackupSet() error {
 // PrintBackupWarnings prints what is doubtful about the backups of the topology, if it has any.
 func (d *Directory) PrintBackupWarnings() {
 	t := &d.Topology
-	jobs := t.backupJobs()
-	if jobs == 0 {
+	if t.backupJobs() == 0 {
 		return
 	}
-	switch needed := len(t.Nodes) - t.Quorum.N + t.Quorum.K; {
-	case jobs < t.Quorum.K:
-		d.Printf("WARNING: only %d of the nodes have a place for backups, and a restore needs %d. "+
-			"Set backups for another node in %s, and run dsvctl install.", jobs, t.Quorum.K, TopologyFile)
-	case jobs < needed:
-		d.Printf("WARNING: %d nodes have a place for backups. If all %d nodes hold shards, a restore may need the backups of %d.",
-			jobs, len(t.Nodes), needed)
-	}
-	sharing := map[string][]string{}
-	for _, n := range t.Nodes {
-		if n.Backups != "" {
-			sharing[storageOf(n.Backups)] = append(sharing[storageOf(n.Backups)], string(n.ID))
-		}
-	}
-	for _, storage := range slices.Sorted(maps.Keys(sharing)) {
-		if nodes := sharing[storage]; len(nodes) > 1 {
-			d.Printf("WARNING: the backups of %s all go to %s. Unless that is separate storage on each machine, "+
-				"their machines can read each other's backups, and %d backups with the key custodians' keys reveal every secret.",
-				strings.Join(nodes, ", "), storage, t.Quorum.K)
-		}
+	for _, fault := range t.placeFaults("Run: dsvctl install --dir " + ShellWord(d.Dir)) {
+		d.Printf("WARNING: the backups are at risk: %s", fault)
 	}
 	if t.KeepBackups == 0 {
 		d.Printf("The backup jobs will delete nothing. To have them delete old files, set keep_backups in %s.", TopologyFile)
 	}
 }
 
-// storageOf returns the bucket of a place, or its first two folders, which name the mount in paths like /mnt/share/n1.
-func storageOf(place string) string {
-	if bucket := bundle.Bucket(place); bucket != "" {
-		return "s3://" + bucket
+// ChangeBackups gives nodes the places that the values of `dsvctl install --backups` name. It refuses a change that
+// leaves a risk which the cluster has not had in that form before.
+func (d *Directory) ChangeBackups(items []string) error {
+	next := d.Topology
+	next.Nodes = slices.Clone(next.Nodes)
+	if err := SetBackups(next.Nodes, items); err != nil {
+		return err
 	}
-	parts := strings.Split(strings.TrimSuffix(place, "/"), "/")
-	return strings.Join(parts[:min(len(parts), 3)], "/")
+	if err := next.Check(); err != nil {
+		return err
+	}
+	faults := next.placeFaults("Add")
+	known := d.Topology.placeFaults("Add")
+	if slices.ContainsFunc(faults, func(fault string) bool { return !slices.Contains(known, fault) }) {
+		return dsv.Invalid("--backups", "was not applied, since "+strings.Join(faults, "\n  "))
+	}
+	d.Topology = next
+	d.printBackupCredentials()
+	if err := d.WriteTopology(); err != nil {
+		return err
+	}
+	return d.RefreshBundles()
 }
 
 // printBackupCredentials names the files of credentials that jobs for S3 lack.

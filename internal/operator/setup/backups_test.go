@@ -30,7 +30,7 @@ func TestInitRefusesBackupsThatCannotWork(t *testing.T) {
 		"n1=/mnt/a,n2=/mnt/b,n3=backups":      "absolute path",
 		"n1=/mnt/a,n2=/mnt/b,n3=/mnt/$HOME x": "absolute path",
 		"n1=/mnt/a,n2=/mnt/b,n3=/tmp/c":       "must not lie in /tmp",
-		"n1=/mnt/a,n2=/mnt/b,n9=/mnt/c":       "none of --nodes",
+		"n1=/mnt/a,n2=/mnt/b,n9=/mnt/c":       "none of the nodes",
 		"n1=/mnt/a,n1=/mnt/b":                 "twice",
 	} {
 		if dir, _, err := initWithBackups(t, places); err == nil || !strings.Contains(err.Error(), want) || Exists(dir) {
@@ -40,8 +40,8 @@ func TestInitRefusesBackupsThatCannotWork(t *testing.T) {
 }
 
 func TestOnlyItsMachineGetsTheCredentialsOfAJob(t *testing.T) {
-	dir, said, err := initWithBackups(t, "n1=/mnt/share/n1,n2=/mnt/share/n2,n3=s3://c/dsv")
-	if err != nil || !strings.Contains(said, "n1, n2 all go to /mnt/share") || !strings.Contains(said, "n3.env") {
+	dir, said, err := initWithBackups(t, "n1=/mnt/share/n1,n2=/mnt/share/n2,n3=s3://c/dsv,n4=/mnt/d,n5=/mnt/e")
+	if err != nil || strings.Contains(said, "WARNING") || !strings.Contains(said, "n3.env") {
 		t.Fatalf("%v\n%s", err, said)
 	}
 	d := crypt.Must(View(dir))
@@ -58,7 +58,7 @@ func TestOnlyItsMachineGetsTheCredentialsOfAJob(t *testing.T) {
 	write("# site C\nAWS_SECRET_ACCESS_KEY=sesame\n")
 	for _, m := range d.Machines() {
 		archive := string(crypt.Must(d.Bundle(m)))
-		if strings.Contains(archive, "sesame") != (m.Host == "m3") || strings.Contains(archive, "backup_job") != (m.Host <= "m3") {
+		if strings.Contains(archive, "sesame") != (m.Host == "m3") || strings.Contains(archive, "backup_job") != m.RunsDSV() {
 			t.Errorf("%s has the wrong job", m.Host)
 		}
 	}

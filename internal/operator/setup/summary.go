@@ -2,7 +2,6 @@ package setup
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,28 +17,12 @@ func (d *Directory) PrintMachines(bundles bool) {
 	} else {
 		d.printFolders()
 	}
-	nodes := map[string]int{}
-	for _, n := range d.Topology.Nodes {
-		nodes[strings.ToLower(n.Host)]++
-	}
-	keepers := map[string]int{}
-	for _, k := range d.Topology.Keepers.Keepers {
-		keepers[strings.ToLower(hostOf(k.Addr))]++
-	}
-	for _, host := range slices.Sorted(maps.Keys(nodes)) {
-		if nodes[host] > 1 {
-			d.Printf("WARNING: %s runs %d nodes, so losing it counts as losing %d in the numbers above, "+
-				"and any %d nodes together can read every secret. Give each node its own machine, or at least its own directories.",
-				host, nodes[host], nodes[host], d.Topology.Quorum.K)
+	for _, m := range groupNodes(d.Topology.Nodes, machineOf) {
+		if len(m.ids) > 1 {
+			d.Printf("WARNING: %s runs %d nodes, so losing it counts as losing %[2]d in the numbers above.", m.name, len(m.ids))
 		}
 	}
-	for _, host := range slices.Sorted(maps.Keys(keepers)) {
-		if keepers[host] >= d.Topology.Keepers.Threshold {
-			d.Printf("WARNING: %s has %d keepers, and %d keepers can unseal any node: "+
-				"whoever controls this machine can read the shards on any disk or backup that they obtain.", host, keepers[host], d.Topology.Keepers.Threshold)
-		}
-	}
-	d.PrintBackupWarnings()
+	d.PrintSeparation()
 	d.printBackupCredentials()
 	d.Printf("Keep %s off the cluster's machines: whoever has it can impersonate any node. Keep a copy of %s with it: "+
 		"a node that loses its %s can never take part again.",

@@ -102,8 +102,9 @@ func parseItem(text string) (flagItem, bool) {
 	return flagItem{id: dsv.NodeID(id), host: host, port: int(port)}, id != "" && host != "" && err == nil
 }
 
-// SetBackups gives nodes their places from the values of `dsvctl init --backups`: each is ID=PLACE.
+// SetBackups gives nodes their places from the values of --backups: each is ID=PLACE.
 func SetBackups(nodes []Node, items []string) error {
+	named := map[string]bool{}
 	for _, item := range items {
 		id, place, _ := strings.Cut(strings.TrimSpace(item), "=")
 		i := slices.IndexFunc(nodes, func(n Node) bool { return string(n.ID) == id })
@@ -111,10 +112,11 @@ func SetBackups(nodes []Node, items []string) error {
 		case place == "":
 			return dsv.Invalid("--backups", fmt.Sprintf("must be ID=PLACE,…, like n1=/mnt/site-a,n2=s3://site-b/dsv, and not %q", item))
 		case i < 0:
-			return dsv.Invalid("--backups", fmt.Sprintf("names %q, which is none of --nodes", id))
-		case nodes[i].Backups != "":
+			return dsv.Invalid("--backups", fmt.Sprintf("names %q, which is none of the nodes", id))
+		case named[id]:
 			return dsv.Invalid("--backups", "names "+id+" twice")
 		}
+		named[id] = true
 		nodes[i].Backups = place
 	}
 	return nil

@@ -97,7 +97,10 @@ func Preview(t Topology, out io.Writer) error {
 	if err := t.checkBackupSet(); err != nil {
 		return err
 	}
-	d := &Directory{Topology: t, Out: out}
+	if err := t.checkSeparation(); err != nil {
+		return err
+	}
+	d := &Directory{Dir: "DIR", Topology: t, Out: out}
 	d.printChoices(&t)
 	d.printTolerance()
 	conf := meta.Config{Q: t.Quorum, Members: t.Members(), Holders: t.firstHolders()}

@@ -66,19 +66,25 @@ func TestBackupJobs(t *testing.T) {
 	s := newGuideSite(t)
 	s.typeGuide(guideCommands(t))
 	s.expect(0, `mkdir safe && mv prod/admin.token prod/operator-?.key safe && echo 'keep_backups: 30d' >> prod/cluster.yaml`)
-	s.expect(0, `sed -i -E 's,^( *)- id: n([1-4])$,&\n\1  backups: /mnt/site-\2,' prod/cluster.yaml`)
-	s.expect(0, "dsvctl install --dir prod", "dsv-backup-job.timer is enabled")
+	s.expect(0, `sed -i -E 's,^( *)- id: n([1-3])$,&\n\1  backups: /mnt/site-\2,' prod/cluster.yaml`)
+	s.expect(0, "dsvctl install --dir prod", "dsv-backup-job.timer is enabled", "dsvctl install --dir prod --backups n4=PLACE,n5=PLACE")
+	s.expect(0, "dsvctl install --dir prod --backups n4=/mnt/site-4 >said 2>&1 && ! grep 'backups are at risk' said")
 	s.expect(0, `sed -i '/site-4/d' prod/cluster.yaml && dsvctl install --dir prod`, host(4)+": removed the backup job")
 	s.expect(0, "test $(ls $SITE/*/etc/systemd/system/timers.target.wants/* $SITE/*/etc/dsv/backup-job.pub | wc -l) = 6")
 	s.awaitJobs("no complete backup", 1, 2, 3)
 	s.wantIdleJobs()
+	s.await("dsvctl status | grep 'only n1, n2, n3 have recent backups'")
 
 	jobKey := s.path(host(1), "etc/dsv-backup-job/job.key")
 	for _, node := range []string{"n2", "n4"} {
-		if out, code := s.try("dsvctl backup " + node + " --out other --cluster prod/people/cluster.yaml --job-key " + jobKey); code == 0 {
+		if out, code := s.try("dsvctl backup " + node + " --out safe --cluster prod/people/cluster.yaml --job-key " + jobKey); code == 0 {
 			t.Errorf("the key of n1's job fetches the backup of %s:\n%s", node, out)
 		}
 	}
+
+	s.expect(0, "truncate -s -1 $SITE/"+host(2)+"/mnt/site-2/*")
+	s.awaitJobs("cannot be read", 2)
+	s.wantIdleJobs()
 
 	s.expect(0, "dsvctl operator replace --yes --dir prod --with safe/operator-1.key")
 	s.await("dsvctl status | grep 'backups of n1, n2, n3 are from before a change'")

@@ -26,7 +26,7 @@ token() { DSV_ADMIN_TOKEN_FILE=prod/admin.token dsvctl token create --name "$1" 
 logged() { kubectl logs "$1" | grep -F "$2"; }
 
 start_jobs() {
-	mkdir -p buckets/site-{a,b,c}
+	mkdir -p buckets/site-{a,b,c,d}
 	authority private
 	s3 public 9001
 	s3 private 9002
@@ -43,10 +43,12 @@ start_jobs() {
 		auditExport: {secret: prod-audit}
 		rotation: {secret: prod-rotate, schedule: "* * * * *"}
 		backup:
+		  schedule: "0 2 * * *" # Each run then takes a backup, as back_up expects.
 		  nodes:
 		    n1: {out: "s3://site-a/dsv", envSecret: public}
 		    n2: {out: "s3://site-b/dsv", envSecret: private, caSecret: private-ca}
 		    n3: {out: "s3://site-c/dsv", envSecret: private}
+		    n4: {out: "s3://site-d/dsv", envSecret: public}
 	EOF
 	chart -f jobs.yaml
 }

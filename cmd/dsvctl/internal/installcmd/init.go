@@ -43,8 +43,9 @@ the install command takes. Give --offline if that will also start the brokers.
 If you name zones, init spreads the shards over them, proposes a quorum, and
 shows what happens if each is lost. Try --dry-run, and see docs/install/zones.md.
 
-With --backups, dsvctl install also sets up the backup jobs: see
-docs/operate/backups.md.
+With --backups, dsvctl install also sets up the backup jobs. Give each node a
+place of its own: see docs/operate/backups.md. Except on loopback, init refuses
+a layout in which one machine, share or bucket opens the vault or ends all backups.
 
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
@@ -86,7 +87,7 @@ func (f *InitFlags) Command(a *cmdutil.App, run func(context.Context) error, c *
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (1, or 12 with more nodes than shards; a restore takes those of the backups)")
 	fs.StringVar(&f.Custodians, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultCustodians+")")
-	fs.StringSliceVar(&f.backups, "backups", nil, "where the backups of nodes go: ID=PLACE,…; a directory on the node's machine, or s3://BUCKET/PREFIX")
+	fs.StringSliceVar(&f.backups, "backups", nil, "where the backups of nodes go: ID=PLACE,…; a share on the node's machine, or s3://BUCKET/PREFIX")
 	fs.DurationVar(&f.Topology.KeepBackups, "keep-backups", 0, "have the backup jobs delete backups of this age, like 30d (by default they delete nothing)")
 	clusterdir.CertificateLifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "connect to the brokers without TLS")

@@ -43,6 +43,7 @@ machines have failed; 7 all have, or a step has stopped the command.`,
 		Example: `  dsvctl install --dir prod --package dsv.deb dsv-kafka.deb
   dsvctl install --dir prod --restart --dry-run
   dsvctl install --dir prod --replace people.pub
+  dsvctl install --dir prod --backups n4=/mnt/site-d,n5=s3://site-e/dsv
   dsvctl install --dir prod --format-broker vault2
   dsvctl install vault1.example.com.tar`,
 	}
@@ -52,6 +53,7 @@ machines have failed; 7 all have, or a step has stopped the command.`,
 	c.Flags().BoolVar(&o.NoStart, "no-start", false, "do not enable or start the services")
 	c.Flags().StringSliceVar(&o.Replace, "replace", nil, "installed files to overwrite (the others are kept): names like dsv.yaml, "+
 		"or certificates, backups, all or none")
+	c.Flags().StringSliceVar(&o.backups, "backups", nil, "add or change places for backups, in the cluster directory too: ID=PLACE,…")
 	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, unless Kafka could lose records")
 	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
 	c.Flags().BoolVar(&o.restart, "restart", false, "restart every node, keeper and broker in turn, even if nothing has changed")
@@ -71,6 +73,8 @@ machines have failed; 7 all have, or a step has stopped the command.`,
 		switch {
 		case o.dir != "" && cmd.Flags().Changed("root"):
 			return cmdutil.Usage("--root is for a BUNDLE on this machine, and --dir for other machines: use one of them")
+		case len(o.backups) > 0 && (o.dir == "" || o.dryRun):
+			return cmdutil.Usage("--backups changes the cluster directory, so it needs --dir, and has no --dry-run")
 		case o.dir != "":
 			o.ssh = ssh()
 			err := o.run(cmd.Context(), list)
@@ -95,6 +99,9 @@ func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machi
 		return err
 	}
 	err = m.Install(ctx, b, o)
+	if err == nil && m.Live {
+		warnOfLeftovers(ctx, m, b.BackupJob)
+	}
 	switch {
 	case errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0:
 		return cmdutil.Usage(fmt.Sprintf("%v: run this as root", err))

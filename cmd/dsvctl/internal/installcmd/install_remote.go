@@ -25,6 +25,7 @@ type remoteInstall struct {
 	formatBroker   bool
 	restartBrokers bool
 	packageFiles   []string
+	backups        []string
 	restart        bool
 	dryRun         bool
 }
@@ -63,6 +64,9 @@ func (in *remoteInstall) checkBrokerFlags(hosts []string) error {
 }
 
 func (in *remoteInstall) run(ctx context.Context, named []string) error {
+	if err := in.changeBackups(); err != nil {
+		return err
+	}
 	r, err := setup.View(in.dir) // `dsvctl member` has the lock while it waits for the node that this installs.
 	if err != nil {
 		return err
@@ -108,7 +112,7 @@ func (in *remoteInstall) printOpenItems(ctx context.Context, r *setup.Directory,
 				"dsvctl status will soon say HEALTHY.", output.Sanitize(err.Error()))
 		}
 	}
-	r.PrintBackupWarnings()
+	r.PrintSeparation()
 	r.Printf("\n%s", rollout.Checklist(r))
 }
 

@@ -4,16 +4,37 @@
 {{- $labels := dict "app.kubernetes.io/name" "dsv-backup" "app.kubernetes.io/instance" $v.cluster.name }}
 {{- $ids := list }}
 {{- range $v.nodes }}{{ $ids = append $ids .id }}{{ end }}
+{{- $buckets := dict }}
 {{- range $id, $job := $v.backup.nodes }}
 {{- if not (has $id $ids) }}{{ fail (printf "backup.nodes has %s, which is no node of the cluster" $id) }}{{ end }}
+{{- $bucket := (urlParse $job.out).host }}
+{{- $_ := set $buckets $bucket (add1 (get $buckets $bucket | default 0)) }}
+{{- end }}
+{{- /* These are the rules of dsvctl init. Jobs that run already have to go on, and get a finding in the status instead. */}}
+{{- $needed := add (sub (len $ids) $v.quorum.n) $v.quorum.k }}
+{{- $spare := sub (len $v.backup.nodes) $needed }}
+{{- $fault := "" }}
+{{- if and (lt $spare 1) (lt (len $v.backup.nodes) (len $ids)) }}
+{{- $fault = printf "has %d nodes, and a restore needs the backups of %d, so one lost bucket is too many" (len $v.backup.nodes) $needed }}
+{{- end }}
+{{- range $bucket, $count := $buckets }}
+{{- if or (ge $count (int64 $v.quorum.k)) (gt $count (max $spare 1)) }}
+{{- $fault = printf "puts the backups of %d nodes into the bucket %s" $count $bucket }}
+{{- end }}
+{{- end }}
+{{- range $id, $job := $v.backup.nodes }}
+{{- $name := printf "%s-backup-%s" $v.cluster.name $id }}
+{{- if and $fault (not (lookup "batch/v1" "CronJob" $.Release.Namespace $name)) }}
+{{- fail (printf "backup.nodes %s: give each node a bucket of its own" $fault) }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: {{ printf "%s-backup-%s" $v.cluster.name $id }}
+  name: {{ $name }}
   labels: {{ toJson $labels }}
 spec:
-  schedule: {{ toJson $v.backup.schedule }}
+  schedule: {{ $v.backup.schedule | default "*/5 * * * *" | toJson }}
   timeZone: Etc/UTC
   concurrencyPolicy: Forbid
   jobTemplate:
@@ -43,7 +64,7 @@ spec:
             - name: backup
               image: {{ include "dsv.image" $ | toJson }}
               command: [dsvctl]
-              args: [backup, {{ toJson $id }}, --incremental, --out, {{ toJson $job.out }}, --cluster, /etc/dsv/cluster.yaml]
+              args: [backup, {{ toJson $id }}, --job, {{ empty $v.backup.schedule | ternary "due" "now" }}, --out, {{ toJson $job.out }}, --cluster, /etc/dsv/cluster.yaml]
               resources: {{ toJson $v.backup.resources }}
               securityContext:
                 allowPrivilegeEscalation: false
