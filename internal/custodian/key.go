@@ -161,6 +161,9 @@ func (k *Key) Custodian() Custodian {
 	return Custodian{k.Name, k.key.PublicKey().Bytes()}
 }
 
+// Inquirer returns a key that can query the nodes as p, and decrypts no share.
+func (p Custodian) Inquirer() *Key { return &Key{Name: p.Name, public: p.Public} }
+
 // DropPrivate wipes the private half of k, and returns k. The key can still query the nodes, but decrypts no share.
 func (k *Key) DropPrivate() *Key {
 	k.public = k.Custodian().Public

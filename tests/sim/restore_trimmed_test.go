@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -79,11 +80,17 @@ func (s *trimStory) trustingAll() rebuild.Options {
 }
 
 // restoreAll restores from all backups, waits until no shard is missing, and returns what the rebuild has said.
-func (s *trimStory) restoreAll() string {
+func (s *trimStory) restoreAll() string { return s.restoreAllBy(s.trustingAll()) }
+
+// restoreAllBy is restoreAll with other choices. If these accept losses, it checks that the rebuild needs that.
+func (s *trimStory) restoreAllBy(how rebuild.Options) string {
 	compareWithExtract := s.extractAll()
 	s.restore(s.files, func(*slot) {})
 	said := new(strings.Builder)
-	s.must(s.rebuildLog(said, s.trustingAll()))
+	if how.Newest && dsv.KindOf(s.rebuildLog(io.Discard, s.trustingAll())) != dsv.KindConflict {
+		s.t.Fatal("the rebuild loses secrets unasked")
+	}
+	s.must(s.rebuildLog(said, how))
 	s.restartFor(30 * time.Second)
 	s.checkQuiet()
 	compareWithExtract(said.String())
@@ -177,7 +184,9 @@ func TestBackupsThatLackATrimmedShardAreNoSet(t *testing.T) {
 		if at := s.status(0).Backup.Restorable; !at.IsZero() {
 			s.t.Errorf("status counts a set from %v", at)
 		}
-		s.wantSaid(s.restoreAll(), "lost, since max_versions", simPath("one").String(), "WARNING: backups of other nodes")
+		how := s.trustingAll()
+		how.Newest = true
+		s.wantSaid(s.restoreAllBy(how), "lost, since max_versions", simPath("one").String(), "WARNING: backups of other nodes")
 		s.wantValues("one", "")
 	})
 }

@@ -68,7 +68,8 @@ func (b *rebuild) checkAllBackups(answered []*reported) error {
 }
 
 // backupSnapshots chooses among restored nodes, for each partition, the newest snapshot whose secrets k holders have
-// shards of. It returns them as chooseSnapshots does, and tells the operator what is lost.
+// shards of. It returns them as chooseSnapshots does, and tells the operator what is lost. Unless newest
+// accepts that, it refuses to lose anything but the writes between the backups.
 func (b *rebuild) backupSnapshots(
 	ctx context.Context, nodes []*reported, newest bool,
 ) (snapshotIDs []meta.LogStart, from [][]*reported, err error) {
@@ -78,32 +79,42 @@ func (b *rebuild) backupSnapshots(
 	if err := b.indexDestroys(ctx, nodes, conf); err != nil {
 		return nil, nil, err
 	}
+	losses := 0
 	for p := range b.partitions() + 1 {
-		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
+		c, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
 		if err != nil {
 			return nil, nil, err
 		}
-		snapshotIDs = append(snapshotIDs, same[0].Starts[p])
-		from = append(from, same)
+		snapshotIDs = append(snapshotIDs, c.same[0].Starts[p])
+		from = append(from, c.same)
+		losses += len(c.shardless) + len(c.unsure) + c.lostValues()
 	}
 	b.printDoubts(ctx, nodes, from)
-	return snapshotIDs, from, b.checkMoves(ctx, from, conf, newest)
+	lostByMoves, err := b.countLostByMoves(ctx, from, conf)
+	if err != nil {
+		return nil, nil, err
+	}
+	if losses+lostByMoves > 0 && !newest {
+		return nil, nil, failure.Conflict("the backups", "lose or may lose the secrets that are named above, so nothing was done. "+
+			"Take another set, or accept the loss with --newest: see docs/operate/restore.md#versions-are-lost")
+	}
+	return snapshotIDs, from, nil
 }
 
-// backupSnapshot returns the nodes that have the snapshot from which a partition is restored.
+// backupSnapshot returns the snapshot from which a partition is restored.
 func (b *rebuild) backupSnapshot(
 	ctx context.Context, nodes []*reported, conf meta.Config, p int, newest bool,
-) (same []*reported, err error) {
+) (restorable, error) {
 	k, name := b.quorum().K, b.partitionName(p)
 	holders := countHolders(nodes, conf, p)
 	if holders < k {
-		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
+		return restorable{}, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
 			"for some secrets only %d nodes have reported their backup, and %d are needed: "+
 				"start and unseal the others, then run this again", holders, k))
 	}
 	deciding := b.decidingBackup(ctx, nodes, conf, p)
 	if deciding == nil {
-		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+		return restorable{}, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
 			"the backups differ in %s, which is normal if something was written between them, so nothing was done. "+
 				"Name all nodes whose backups you trust, with --trust NODE,NODE,NODE: see docs/operate/restore.md#if-the-restore-is-refused", name))
 	}
@@ -112,16 +123,16 @@ func (b *rebuild) backupSnapshot(
 	asNew := filter(nodes, func(n *reported) bool { return n.Starts[p].Next >= snapshotID.Next })
 	lacksShards := p < b.partitions() && countHolders(asNew, conf, p) < k
 	if lacksShards && !newest {
-		return nil, failure.Conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older, so later writes would "+
+		return restorable{}, failure.Conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older, so later writes would "+
 			"have too few shards. Name that node too; before you use --newest, see docs/operate/restore.md#if-the-restore-is-refused",
 			ids(without(nodes, asNew)), name))
 	}
 
-	same = filter(nodes, func(n *reported) bool { return n.Starts[p] == snapshotID })
+	same := filter(nodes, func(n *reported) bool { return n.Starts[p] == snapshotID })
 	c := b.bestRestorable(ctx, same, nodes, conf, p)
 	newer := filter(c.rivals, func(n *reported) bool { return n.Starts[p].Next > snapshotID.Next })
 	if countHolders(newer, conf, p) >= k && !newest && !b.trusts(deciding) {
-		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+		return restorable{}, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
 			"the backups of %s have changes in %s that cannot be verified. Name the nodes that you trust with --trust NODE,NODE,NODE, "+
 				"or take the older one of %s with --newest: see docs/operate/restore.md#if-the-restore-is-refused",
 			ids(newer), name, ids(same)))
@@ -146,7 +157,7 @@ func (b *rebuild) backupSnapshot(
 	for _, what := range c.unsure {
 		b.printf("may be lost: %s", what)
 	}
-	return c.same, nil
+	return c, nil
 }
 
 // decidingBackup returns the node whose snapshot of a partition is restored, or nil if none is proven or trusted. Since

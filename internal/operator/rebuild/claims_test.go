@@ -146,7 +146,10 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 		for _, n := range nodes {
 			n.Restored = true
 		}
-		_, _, err = a.tool.backupSnapshots(t.Context(), nodes, false)
+		if _, _, err = a.tool.backupSnapshots(t.Context(), nodes, false); dsv.KindOf(err) != dsv.KindConflict {
+			t.Errorf("without --newest: %v", err)
+		}
+		_, _, err = a.tool.backupSnapshots(t.Context(), nodes, true)
 		if a.Must(err); !strings.Contains(a.said.String(), "a version of app:K") {
 			t.Errorf("it says:\n%s", a.said)
 		}

@@ -52,7 +52,7 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		b.dir.Topology.Quorum, b.dir.Topology.Log.Partitions = c.Config().Q, 1
 		b.trust = []string{"n1", "n2", "n3"}
 		b.destroyed = make([][]meta.DestroyedVersion, 2)
-		same, err := b.backupSnapshot(t.Context(), nodes, c.Config(), 0, false)
+		chosen, err := b.backupSnapshot(t.Context(), nodes, c.Config(), 0, false)
 		c.Must(err)
 		for _, line := range []string{
 			"destroyed between the backups, and so restored as destroyed: version 1 of app:DESTROYED",
@@ -67,7 +67,7 @@ func TestRestoreMarksOnlyWhatLaterBackupsHaveDestroyed(t *testing.T) {
 		// What the new log gets must be a snapshot that nodes accept.
 		copies, installed := badger.OpenMemory(), badger.OpenMemory()
 		defer func() { _, _ = copies.Close(), installed.Close() }()
-		snapshotIDs, from := []meta.LogStart{same[0].Starts[0], {}}, [][]*reported{same, nil}
+		snapshotIDs, from := []meta.LogStart{chosen.same[0].Starts[0], {}}, [][]*reported{chosen.same, nil}
 		c.Must(b.markDestroyed(t.Context(), copies, snapshotIDs, from))
 		c.Must(copySnapshot(t.Context(), installed, 0, from[0]...))
 		c.Must(store.View(t.Context(), installed, func(tx store.Txn) error {

@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/operator/failure"
 )
 
 // indexDestroys sets b.fates from the newest trusted snapshot of each partition.
@@ -48,11 +47,11 @@ func (b *rebuild) addToDestroyIndex(ctx context.Context, same []*reported, p int
 	return nil
 }
 
-// checkMoves names the moves that the chosen snapshots tear apart. Unless the operator accepts losses, it refuses if
-// a moved version comes back under no name.
-func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.Config, acceptsLosses bool) error {
+// countLostByMoves names the moves that the chosen snapshots tear apart, and counts the moved versions that come back
+// under no name.
+func (b *rebuild) countLostByMoves(ctx context.Context, from [][]*reported, conf meta.Config) (int, error) {
 	if conf.Level < meta.IfUnchangedLevel {
-		return nil
+		return 0, nil
 	}
 	offsets := make([]int64, b.partitions())
 	for p := range offsets {
@@ -61,7 +60,7 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 			continue // indexDestroys has read this snapshot, or a later one.
 		}
 		if err := b.addToDestroyIndex(ctx, from[p], p); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	torn := b.destroys.TornMoves(offsets)
@@ -69,11 +68,7 @@ func (b *rebuild) checkMoves(ctx context.Context, from [][]*reported, conf meta.
 		b.printf("lost, since it was moved between these backups and is missing under both names: %s, moved to %s", move.From, move.To)
 	}
 	shardless := lists.Count(slices.Concat(b.destroyed...), func(e meta.DestroyedVersion) bool { return e.Moved() && !e.ExplicitlyDestroyed })
-	if len(torn)+shardless == 0 || acceptsLosses {
-		return nil
-	}
-	return failure.Conflict("the backups", "lose secrets that were moved between them, as named above, so nothing was done. Take another set, "+
-		"or accept the loss with --newest: see docs/operate/restore.md#versions-are-lost")
+	return len(torn) + shardless, nil
 }
 
 // printDoubts names the versions that come back although they may have been destroyed after a move. It believes

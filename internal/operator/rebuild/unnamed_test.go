@@ -147,7 +147,7 @@ func TestARestoreNamesAMissingShard(t *testing.T) {
 			n.Restored = true
 		}
 		_, _, err = a.tool.backupSnapshots(t.Context(), nodes[:4], false)
-		if a.Must(err); !strings.Contains(a.said.String(), "a version of app:K") {
+		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(a.said.String(), "a version of app:K") {
 			t.Errorf("it says:\n%s", a.said)
 		}
 	})

@@ -25,7 +25,12 @@ type Options struct {
 	Backups []backupset.Backup
 	// Practice marks the restored cluster as one that runs beside its original.
 	Practice bool
+	// AcceptsLosses admits a set that is much older than some of its backups.
+	AcceptsLosses bool
 }
+
+// maxSpread is how much older than the newest backup a set may be unasked. Jobs take theirs within minutes.
+const maxSpread = time.Hour
 
 // request is what the operator has asked for. Its methods check the backups and complete the topology from them, before
 // any file is made.
@@ -107,7 +112,21 @@ func (r *request) checkBackups() error {
 			"A node that was only added, or whose dsvctl member replace had not finished, does not count", fewest, conf.Q.K))
 	}
 	r.asOf = completeUntil(r.Backups, conf)
+	if err := r.checkSpread(); err != nil {
+		return err
+	}
 	return r.checkRestoredProtection()
+}
+
+// checkSpread refuses a set that one stale backup makes much older than the operator would think.
+func (r *request) checkSpread() error {
+	newest := slices.MaxFunc(r.Backups, func(a, b backupset.Backup) int { return a.Time.Compare(b.Time) })
+	if r.AcceptsLosses || r.asOf.IsZero() || newest.Time.Sub(r.asOf) <= maxSpread {
+		return nil
+	}
+	return failure.Conflict("the backups", fmt.Sprintf("restore only what was written until %s, although that of %s is from %s. "+
+		"Add newer backups of other nodes, or accept the loss of the later writes with --newest",
+		r.asOf.Format(time.RFC3339), newest.Node, newest.Time.Format(time.RFC3339)))
 }
 
 // completeUntil returns the latest time up to which k complete backups of each partition have all writes. It is zero if

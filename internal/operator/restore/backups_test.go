@@ -67,6 +67,16 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		}
 	}
 
+	apart := requestFor(shape(3), []backupset.Backup{of(ids[0]), of(ids[1]), of(ids[2])}, io.Discard)
+	for i := range apart.Backups {
+		apart.Backups[i].Time = time.Now().AddDate(0, 0, -i)
+	}
+	for _, apart.AcceptsLosses = range []bool{false, true} {
+		if err := apart.checkBackups(); (err == nil) != apart.AcceptsLosses {
+			t.Errorf("backups of three days give %v, where --newest is %v", err, apart.AcceptsLosses)
+		}
+	}
+
 	// Each file brings the keys that it is verified by. The others may know better.
 	rekeyed := func(b backupset.Backup, member int) backupset.Backup {
 		before, _ := b.Config()

@@ -53,7 +53,7 @@ func (r *Restore) check(ctx context.Context, stage Stage) (map[string]machine.In
 	case failures != "":
 		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
 			"no machine was changed, because not all could be checked. Each needs SSH, and the package of this version of DSV:"+failures)
-	case len(r.Rollout.Brokers) == 0 && stage == BeforeLog:
+	case len(r.Rollout.Brokers) == 0 && stage == BeforeLog && !r.hasBegun(found): // A later run waits for Kafka instead.
 		r.Printf("checking Kafka")
 		return found, r.Directory.CheckKafka(ctx)
 	}

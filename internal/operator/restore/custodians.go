@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 const (
@@ -23,20 +24,20 @@ const (
 
 type nodeStates map[dsv.NodeID]NodeState
 
-// in returns the nodes that are in a state, in order.
-func (s nodeStates) in(state NodeState) []string {
-	return lists.FilterMap(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), s[id] == state })
+// in returns the nodes that are in one of some states, in order.
+func (s nodeStates) in(states ...NodeState) []string {
+	return lists.FilterMap(slices.Sorted(maps.Keys(s)), func(id dsv.NodeID) (string, bool) { return string(id), slices.Contains(states, s[id]) })
 }
 
 // String says what the nodes wait for.
 func (s nodeStates) String() string {
 	var parts []string
-	add := func(what string, state NodeState) {
-		if nodes := s.in(state); len(nodes) > 0 {
+	add := func(what string, states ...NodeState) {
+		if nodes := s.in(states...); len(nodes) > 0 {
 			parts = append(parts, what+": "+strings.Join(nodes, ", "))
 		}
 	}
-	add("still sealed", NodeSealed)
+	add("still sealed", NodeSealed, NodeResealed)
 	add("reading the backup", NodeLoading)
 	add("no answer (see journalctl -u dsvnode there)", NodeSilent)
 	return strings.Join(parts, "; ")
@@ -45,7 +46,7 @@ func (s nodeStates) String() string {
 // awaitCustodians waits until the nodes have read their backups. It has no time limit, since custodians have to travel.
 func (r *Restore) awaitCustodians(ctx context.Context) error {
 	began := time.Now()
-	var invited bool
+	invited := map[NodeState]bool{}
 	var printed string
 	var printedAt time.Time
 	for {
@@ -58,11 +59,11 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 			return nil
 		}
 		starting := len(states.in(NodeSilent)) > 0 && time.Since(began) < startTime
-		if !starting && !invited && len(states.in(NodeSealed)) > 0 {
-			r.Printf("\nNow enough key custodians each run this, with the key that they had when the backups were made:\n  %s\n"+
-				"That file is not secret. This command waits for them; if you stop it, run it again later.\n"+
-				"A node that was unsealed once, and has lost its power since, needs their new keys instead.", r.Files.UnsealLine())
-			invited = true
+		for _, state := range []NodeState{NodeSealed, NodeResealed} {
+			if nodes := states.in(state); !starting && !invited[state] && len(nodes) > 0 {
+				r.invite(state, nodes)
+				invited[state] = true
+			}
 		}
 		isNews := states.String() != printed || time.Since(printedAt) >= reminderInterval
 		if !starting && isNews {
@@ -74,6 +75,17 @@ func (r *Restore) awaitCustodians(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+}
+
+// invite says with which keys the custodians open the nodes that are in a sealed state.
+func (r *Restore) invite(state NodeState, nodes []string) {
+	keys, line := "the key that they had when the backups were made", r.Files.UnsealLine()
+	if state == NodeResealed {
+		keys = "their NEW key, from " + filepath.Dir(r.Files.Custodians()) + " unless they brought their own"
+		line = "dsvctl unseal KEY_FILE --cluster " + setup.ShellWord(r.Files.CustodianCluster())
+	}
+	r.Printf("\nFor %s, enough key custodians now each run this, with %s:\n  %s\n"+
+		"That file is not secret. This command waits for them; if you stop it, run it again later.", strings.Join(nodes, ", "), keys, line)
 }
 
 // awaitUnsealed waits for the nodes that a power cut during the restore has sealed. The custodians' first command has

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/custodian"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/failure"
@@ -164,33 +164,41 @@ func (d *ClusterDirectory) CheckKafka(ctx context.Context) error {
 	return rebuild.CheckOwnKafka(ctx, cfg)
 }
 
+// AbandonedTopics returns the topics of the cluster's logs, except those of the newest.
+func (d *ClusterDirectory) AbandonedTopics(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
+	defer cancel()
+	_, newest, err := d.KnownConfigs()
+	if err != nil {
+		return nil, err
+	}
+	admin, err := d.KafkaAdmin()
+	if err != nil {
+		return nil, err
+	}
+	defer admin.Close()
+	topics, err := admin.Topics(ctx)
+	maps.DeleteFunc(topics, func(generation int, _ []string) bool { return generation >= newest.Generation })
+	return slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(topics))...))), err
+}
+
 // NodeState says how far a node has come with its backup.
 type NodeState int
 
 // The states.
 const (
-	NodeSilent  NodeState = iota // It does not answer.
-	NodeSealed                   // It waits for the custodians.
-	NodeLoading                  // It has its root key, and has not opened its store yet.
-	NodeLoaded                   // It can take part in a rebuild.
+	NodeSilent   NodeState = iota // It does not answer.
+	NodeSealed                    // It waits for the custodians' old keys.
+	NodeResealed                  // It has lost its power since they came, and waits for their new keys.
+	NodeLoading                   // It has its root key, and has not opened its store yet.
+	NodeLoaded                    // It can take part in a rebuild.
 )
 
 // NodeStates asks the nodes that have a backup. It fails if one gives an answer that no waiting would change.
 func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeState, error) {
-	statuses, err := d.sealStatus(ctx, d.Layout().RestoredNodes())
+	states, err := d.sealStates(ctx, d.Layout().RestoredNodes())
 	if err != nil {
 		return nil, err
-	}
-	states := map[dsv.NodeID]NodeState{}
-	for _, l := range statuses {
-		switch {
-		case !l.Reached:
-			states[l.Node] = NodeSilent
-		case l.Sealed:
-			states[l.Node] = NodeSealed
-		default:
-			states[l.Node] = NodeLoading
-		}
 	}
 	nodes, err := reports.Nodes(d.Directory, d.key)
 	if err != nil {
@@ -211,21 +219,42 @@ func (d *ClusterDirectory) NodeStates(ctx context.Context) (map[dsv.NodeID]NodeS
 
 // SealedNodes returns the nodes that wait for their root keys, with or without a backup.
 func (d *ClusterDirectory) SealedNodes(ctx context.Context) ([]string, error) {
-	statuses, err := d.sealStatus(ctx, d.Layout().CustodianCluster())
-	return lists.FilterMap(statuses, func(l custodian.NodeStatus) (string, bool) { return string(l.Node), l.Sealed }), err
+	states, err := d.sealStates(ctx, d.Layout().CustodianCluster())
+	return states.in(NodeSealed, NodeResealed), err
 }
 
-// sealStatus asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials.
-func (d *ClusterDirectory) sealStatus(ctx context.Context, clusterFile string) ([]custodian.NodeStatus, error) {
-	unauthenticated, err := custodian.NewKey("operator")
+// sealStates asks the nodes of a custodians' cluster file whether they are sealed, which needs no credentials. A sealed
+// node waits for the new keys if it has a share for each of them. Any node with its root key counts as NodeLoading.
+func (d *ClusterDirectory) sealStates(ctx context.Context, clusterFile string) (nodeStates, error) {
+	group, err := custodian.ReadGroup(d.Layout().Custodians())
 	if err != nil {
 		return nil, err
 	}
-	unauthenticated.Dial = d.Dial
-	if unauthenticated.Cluster, err = custodian.ReadCluster(clusterFile); err != nil {
+	cluster, err := custodian.ReadCluster(clusterFile)
+	if err != nil {
 		return nil, err
 	}
-	return unauthenticated.QueryNodes(ctx, false), nil
+	states := nodeStates{}
+	for _, person := range group.Custodians {
+		inquirer := person.Inquirer()
+		inquirer.Dial, inquirer.Cluster = d.Dial, cluster
+		for _, l := range inquirer.QueryNodes(ctx, false) {
+			switch hasShare := l.Threshold > 0; {
+			case !l.Reached:
+				states[l.Node] = NodeSilent
+			case !l.Sealed:
+				states[l.Node] = NodeLoading
+			case hasShare && states[l.Node] != NodeSealed:
+				states[l.Node] = NodeResealed
+			default:
+				states[l.Node] = NodeSealed
+			}
+		}
+		if len(states.in(NodeResealed)) == 0 {
+			break
+		}
+	}
+	return states, nil
 }
 
 // Rebuild is rebuild.Run with the key that Open was given.

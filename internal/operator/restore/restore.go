@@ -33,6 +33,7 @@ type Directory interface {
 	BackupChanged(node dsv.NodeID) bool
 	NoteBackups() error
 	CheckKafka(ctx context.Context) error
+	AbandonedTopics(ctx context.Context) ([]string, error)
 	NodeStates(ctx context.Context) (map[dsv.NodeID]NodeState, error)
 	SealedNodes(ctx context.Context) ([]string, error)
 	Rebuild(ctx context.Context, how rebuild.Options) error
@@ -94,8 +95,7 @@ func (r *Restore) Run(ctx context.Context) error {
 
 // setUp gives the machines their files and backups, and starts all processes.
 func (r *Restore) setUp(ctx context.Context, found map[string]machine.Inspection) error {
-	begun := slices.ContainsFunc(r.Hosts, func(h Host) bool { return len(found[h.Name].Installed) > 0 })
-	if !begun {
+	if !r.hasBegun(found) {
 		if err := r.Confirm(); err != nil {
 			return err
 		}
@@ -111,6 +111,11 @@ func (r *Restore) setUp(ctx context.Context, found map[string]machine.Inspection
 	}
 	r.Printf("starting the nodes")
 	return r.Machines.StartNodes(ctx, r.hosts(func(h Host) bool { return h.Node != "" }))
+}
+
+// hasBegun reports whether an earlier run has changed a machine.
+func (r *Restore) hasBegun(found map[string]machine.Inspection) bool {
+	return slices.ContainsFunc(r.Hosts, func(h Host) bool { return len(found[h.Name].Installed) > 0 })
 }
 
 // install starts the keepers and the brokers of the package dsv-kafka, but no node.
@@ -155,6 +160,9 @@ func (r *Restore) rebuildLog(ctx context.Context) error {
 	if err := r.awaitCustodians(ctx); err != nil {
 		return err
 	}
+	if err := r.awaitKafka(ctx); err != nil {
+		return err
+	}
 	return r.Directory.Rebuild(ctx, r.How)
 }
 
@@ -171,9 +179,10 @@ func (r *Restore) finish(ctx context.Context) error {
 		return err
 	}
 	r.Printf("waiting up to %s for the nodes without a backup to repair their shards", r.Rollout.Timeout)
-	ctx, cancel := context.WithTimeout(ctx, r.Rollout.Timeout)
+	waiting, cancel := context.WithTimeout(ctx, r.Rollout.Timeout)
 	defer cancel()
-	err = r.Rollout.AwaitHealthy(ctx)
+	err = r.Rollout.AwaitHealthy(waiting)
+	r.printAbandonedTopics(ctx)
 	r.printRemainingSteps(protection)
 	if err != nil {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%v. A large cluster may only need longer: watch dsvctl status", err))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -46,6 +47,7 @@ type site struct {
 	stage   Stage
 	states  func() map[dsv.NodeID]NodeState
 	cutEnds time.Time // Until then, a power cut keeps the nodes without a backup sealed.
+	kafkaUp time.Time // Until then, the brokers are starting.
 	changed dsv.NodeID
 	topics  error
 	allowed bool
@@ -170,6 +172,9 @@ func (s *site) Rebuild(_ context.Context, how rebuild.Options) error {
 	if how.Lists() {
 		return nil
 	}
+	if time.Now().Before(s.kafkaUp) {
+		return errors.New("no broker answers")
+	}
 	s.stage = LogBegun
 	if err := s.step("begin the log"); err != nil {
 		return err
@@ -194,13 +199,30 @@ func (s *site) SealedNodes(context.Context) ([]string, error) {
 	return nil, nil
 }
 
-func (s *site) ID() string                                  { return "id" }
-func (s *site) AwaitInSync(context.Context, ...int32) error { return s.step("in sync") }
-func (s *site) Stage() Stage                                { return s.stage }
-func (s *site) BackupChanged(node dsv.NodeID) bool          { return node == s.changed }
-func (s *site) NoteBackups() error                          { return s.step("note") }
-func (s *site) CheckKafka(context.Context) error            { return s.topics }
-func (s *site) KnownProtection() (protect.Status, error)    { return protect.Status{}, nil }
+func (s *site) CheckKafka(context.Context) error {
+	if time.Now().Before(s.kafkaUp) {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "no broker answers")
+	}
+	return s.topics
+}
+
+func (s *site) AwaitInSync(context.Context, ...int32) error {
+	time.Sleep(time.Until(s.kafkaUp))
+	return s.step("in sync")
+}
+
+func (s *site) AbandonedTopics(context.Context) ([]string, error) {
+	if lists.Count(s.steps, func(step string) bool { return step == "begin the log" }) > 1 {
+		return []string{"prod.log.1"}, nil
+	}
+	return nil, nil
+}
+
+func (s *site) ID() string                               { return "id" }
+func (s *site) Stage() Stage                             { return s.stage }
+func (s *site) BackupChanged(node dsv.NodeID) bool       { return node == s.changed }
+func (s *site) NoteBackups() error                       { return s.step("note") }
+func (s *site) KnownProtection() (protect.Status, error) { return protect.Status{}, nil }
 
 // checkRestored fails unless each step was taken, and none that changes a disk was taken twice.
 func (s *site) checkRestored(packaged bool) {
@@ -341,6 +363,35 @@ func TestNodesWithoutABackupAreUnsealedAfterAPowerCut(t *testing.T) {
 			}
 			if got := strings.Count(s.said.String(), "Still sealed: c, d. Enough key custodians"); got != calls {
 				t.Errorf("it has called the custodians %d times, want %d:\n%s", got, calls, &s.said)
+			}
+		})
+	}
+}
+
+func TestOneMoreRunEndsARestoreAfterAPowerCut(t *testing.T) {
+	for _, disk := range []machine.Disk{machine.DiskNew, machine.DiskUnmanaged} {
+		synctest.Test(t, func(t *testing.T) {
+			whole := newSite(t, disk)
+			_ = whole.restore().Run(t.Context())
+			s := newSite(t, disk)
+			s.failAt = slices.Index(whole.steps, "begin the log") + 1
+			if s.restore().Run(t.Context()) == nil {
+				t.Fatalf("the first run has taken %q", s.steps)
+			}
+
+			unsealed := time.Now().Add(time.Minute)
+			s.kafkaUp = unsealed.Add(30 * time.Second)
+			s.states = func() map[dsv.NodeID]NodeState {
+				if time.Now().Before(unsealed) {
+					return nodeStates{"a": NodeResealed, "b": NodeResealed}
+				}
+				return nodeStates{"a": NodeLoaded, "b": NodeLoaded}
+			}
+			err := s.restore().Run(t.Context())
+			said := s.said.String()
+			if err != nil || !strings.Contains(said, "their NEW key, from") || strings.Contains(said, "restored.yaml") ||
+				!strings.Contains(said, "has left the topics prod.log.1") {
+				t.Errorf("the second run gives %v:\n%s", err, said)
 			}
 		})
 	}

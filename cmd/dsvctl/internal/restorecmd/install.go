@@ -25,7 +25,7 @@ func (o *restoreOptions) runInstall(ctx context.Context) error {
 	}
 	defer clear(key)
 	o.app.Waiting.Stop()
-	dir, err := restore.Open(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, key, o.app.Steps())
+	dir, err := restore.Open(o.request(), key, o.app.Steps())
 	if err != nil {
 		return err
 	}

@@ -68,7 +68,8 @@ command prints where the two differ.
 If the cluster still runs, give --practice. See docs/operate/restore.md.
 
 Exit codes with --install: 0 success; 5 a machine has data, or the backups need
---trust; 6 or 7 a step has failed, and repeating the command resumes it.`,
+--trust or would lose secrets; 6 or 7 a step has failed, and repeating the
+command resumes it.`,
 		Example: `  dsvctl restore --install --with operator-1.key --fingerprint 5e1f… --dir new \
       --file topology.yaml /mnt/site-a /mnt/site-b s3://site-c/dsv`,
 	})
@@ -89,8 +90,8 @@ Exit codes with --install: 0 success; 5 a machine has data, or the backups need
 	fs.StringVar(&o.with, "with", "", "file with an operator key from the time of the backups")
 	fs.StringSliceVar(&o.how.Trust, "trust", nil, "nodes whose backups you are sure are not forged")
 	fs.StringSliceVar(&o.how.Keep, "keep-token", nil, "ids of the old tokens that stay valid, or none, or list to see them; all others are revoked permanently")
-	fs.BoolVar(&o.how.Newest, "newest", false, "continue even if some nodes do not answer or have changes that cannot be verified; "+
-		"changes that only they have are lost")
+	fs.BoolVar(&o.how.Newest, "newest", false, "accept the loss of secrets: continue although the backups lack shards or are far apart, "+
+		"or nodes do not answer or have changes that cannot be verified")
 	o.ssh = deploy.SSHFlag(a, c)
 	return o.question.Register(a, c)
 }
@@ -100,8 +101,8 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 	switch {
 	case len(backups) == 0:
 		return cmdutil.Usage("the backups are missing: name those of at least k nodes")
-	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "newest", "package", "ssh"}, cmd.Flags().Changed):
-		return cmdutil.Usage("--with, --trust, --keep-token, --newest, --package and --ssh need --install")
+	case !o.install && slices.ContainsFunc([]string{"with", "trust", "keep-token", "package", "ssh"}, cmd.Flags().Changed):
+		return cmdutil.Usage("--with, --trust, --keep-token, --package and --ssh need --install")
 	case !o.install:
 		return nil
 	case len(o.how.Keep) == 0 && !o.question.IsTyped():
@@ -128,9 +129,13 @@ func (o *restoreOptions) checkPackages() error {
 	return err
 }
 
+func (o *restoreOptions) request() restore.Options {
+	return restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice, AcceptsLosses: o.how.Newest}
+}
+
 func (o *restoreOptions) run(ctx context.Context) error {
 	if !o.install {
-		return restore.ByHand(restore.Options{Options: o.Options, Backups: o.Restore, Practice: o.Practice}, o.app.Steps())
+		return restore.ByHand(o.request(), o.app.Steps())
 	}
 	err := o.runInstall(ctx)
 	return cmp.Or(ctx.Err(), err)
