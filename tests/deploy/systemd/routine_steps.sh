@@ -32,37 +32,12 @@ serving() {
 	wait $requests
 }
 
-# install_previous_release takes the steps of that release's own manual.
+# install_previous_release takes the steps of that release's own manual, which has three places for backups.
 install_previous_release() {
-	local host
 	apt-get install -qq -y ./previous/dsv.deb >/dev/null
-	for host in vault{1..5}; do
-		scp -q previous/dsv.deb "$host:" && on "$host" 'apt-get install -qq -y ./dsv.deb >/dev/null'
-	done
-	for host in vault{1..3}; do
-		scp -q previous/dsv-kafka.deb "$host:" && on "$host" 'apt-get install -qq -y ./dsv-kafka.deb >/dev/null'
-	done
-	bash -exc "$(commands install/README.md '1. Create the cluster' | sed -z 's/ \\\n *--backups [^\n]*//')" >/dev/null
-	dsvctl install --dir prod >/dev/null
+	bash -exc "$(commands install/README.md '1. Create the cluster' | sed 's|,n4=/mnt/site-d,n5=/mnt/site-e||')" >/dev/null
+	dsvctl install --dir prod --package previous/dsv.deb previous/dsv-kafka.deb >/dev/null
 	follow install/README.md '3. Use it'
-}
-
-# start_own_backup_job sets up on the workstation what was the only kind of job in release 0.5.
-start_own_backup_job() {
-	dsvctl token create --name backup --verb backup --out backup.token --admin-token-file admin.token
-	cp prod/people/cluster.yaml .
-	bash -exc "$(commands operate/backups.md 'Jobs of your own' 2 | sed s/n1/n4/)"
-}
-
-# add_backups gives a cluster that began without them the installed jobs. The operator's own job goes on working.
-add_backups() {
-	local began=$EPOCHSECONDS
-	sed -i -e '/^ *host: vault1$/{p;s|host: .*|backups: /mnt/site-a|}' -e '/^ *host: vault2$/{p;s|host: .*|backups: /mnt/site-b|}' \
-		-e '/^ *host: vault3$/{p;s|host: .*|backups: /mnt/site-c|}' -e '$akeep_backups: 30d' prod/cluster.yaml
-	restarts '' dsvctl install --dir prod
-	await_backups $began
-	systemctl start dsv-backup@n4
-	[ "$(find /var/lib/dsv-backup -name '*.dsvbackup' | wc -l)" = 2 ]
 }
 
 # A copy of a backup under an old date stands for an old backup.

@@ -12,7 +12,7 @@ set -Eeuo pipefail
 cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
-days=${*:-upgrade rollback retention restarts renewal expiry power_cuts node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
+days=${*:-upgrade rollback retention restarts renewal expiry power_cuts lost_place node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
 if [[ $days == *rollback* && $days != upgrade* ]]; then
 	echo "$script: a new cluster has a format level from which it cannot roll back: begin with the day upgrade" >&2
 	exit 2
@@ -92,6 +92,21 @@ power_cuts() {
 	power_cut vault1 vault3
 }
 
+# A set is still made while one place is lost and another machine is off. vault5 gets a new, empty share when it boots.
+# The restore without a place is part of everything_lost.
+lost_place() {
+	play replace_damaged_backup
+	play lose_share
+	cut_power vault2
+	play back_up vault1 vault3 vault4
+	restore_power vault2
+	play welcome_back
+	cut_power vault5
+	restore_power vault5
+	play welcome_back
+	play await_good_backup site-e
+}
+
 node_disk() { play replace_node_disk; }
 broker_disk() { play replace_broker_disk; }
 kafka_changed() { play repair_kafka; }
@@ -119,7 +134,7 @@ snapshots() {
 
 # The loads so far end before the last backups, so the restore must bring back all of them. Another writes until the
 # disaster. The last set is made while vault2 is off, and the place of n5 is lost with the machines.
-# The power fails once more while the restore waits for the custodians.
+# The power fails again while the restore waits for the custodians, and once more while it writes the log.
 everything_lost() {
 	play stop_load
 	play check_loads
@@ -137,6 +152,9 @@ everything_lost() {
 	done
 	restore_power "${machines[@]}"
 	play begin_restore
+	cut_power "${machines[@]}"
+	restore_power "${machines[@]}"
+	play interrupt_rebuild
 	cut_power "${machines[@]}"
 	restore_power "${machines[@]}"
 	play end_restore
@@ -159,8 +177,8 @@ if [[ $days == upgrade* ]]; then
 	play install_previous_release
 else
 	play install_cluster
-	play await_backups
 fi
+play await_backups
 play follow_checklist
 play start_load
 for day in $days; do

@@ -209,18 +209,30 @@ begin_restore() {
 	within 60 has_root_key vault5
 }
 
+interrupt_rebuild() {
+	within 180 unseal_with_old_keys
+	interrupt 'Anything that was deleted' restore_by_the_page
+}
+
+unseal_with_new_keys() {
+	for key in new/people/{alice,bob}.key; do
+		dsvctl unseal "$key" --cluster new/people/cluster.yaml || return
+	done
+}
+
+# One run ends the restore, with one visit of the custodians.
 end_restore() {
 	local restore began=$EPOCHSECONDS
 	restore_by_the_page >restored 2>&1 &
 	restore=$!
-	within 180 grep 'dsvctl unseal' restored
-	within 60 unseal_with_old_keys
-	within 300 grep 'Still sealed: n5' restored
-	dsvctl unseal new/people/alice.key
-	dsvctl unseal new/people/bob.key
+	within 180 grep 'their NEW key' restored
+	within 120 unseal_with_new_keys
 	wait $restore || { cat restored && false; }
 	cat restored
 	grep -q 'The cluster is HEALTHY' restored
+	[ "$(grep -c restored.yaml restored)" = 0 ]
+	grep -q 'has left the topics' restored
+	dsvctl log prune --dir new --with /media/safe/operator-1.key --yes | grep 'deleted the topic'
 	# The command can be repeated, even when the newest backups in its places are those of the restored cluster.
 	DSV_CA=new/ca/ca.crt DSV_TOKEN_FILE=new/token await_backups $began
 	restore_by_the_page | grep 'The cluster is HEALTHY'
