@@ -38,9 +38,11 @@ names. NS: stands for all secrets in and below a namespace.
 
 Before you revoke an old key, --behind lists the callers and replicas whose last
 read was of a version that is no longer current. The exit code is then 0 if
-there is none, 5 if there is one, and 6 if reads may be missing.
+there is none, 5 if there is one, and 6 if DSV cannot know, as when several
+programs may share a token that has read an old version.
 
-Without --behind, it is 6 if the audit log has a gap in the time of the answer.`,
+Without --behind, it is 6 if the audit log has a gap in the time of the answer,
+or the token may audit only a part of the namespace.`,
 		Example: `  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d
   dsvctl audit readers team-a/app: --behind --except alice --wait=10m`,
 		ValidArgsFunction: complete.Keys(a),
@@ -70,18 +72,23 @@ Without --behind, it is 6 if the audit log has a gap in the time of the answer.`
 
 func listReads(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) error {
 	found, err := c.AuditReads(ctx, f, dsv.AuditByCaller)
+	if err == nil && len(found.Reads) == 0 {
+		err = checkHasSecrets(ctx, c, f)
+	}
 	if err != nil {
 		return err
 	}
-	if f.Key == "" {
-		_, _ = warnOfPartialRights(ctx, a, c, f) // The reads are worth showing without it.
+	me, err := lookup.Rights(ctx, c)
+	if err != nil {
+		return err
 	}
 	err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads, f.Key == "") })
 	if len(found.Reads) == 0 && readers.AreComplete(found.AuditCoverage) {
-		a.Note("no read of %s is recorded: check the name, since a secret that does not exist has none either", f.Namespace+":"+f.Key)
+		a.Note("no read of %s is recorded", f.Namespace+":"+f.Key)
 	}
 	incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
-	return cmp.Or(err, incomplete)
+	partial := reportPartialRights(a, me, f)
+	return cmp.Or(err, incomplete, partial)
 }
 
 func readersTable(w io.Writer, reads []dsv.AuditUse, ofNamespace bool) {
@@ -163,15 +170,6 @@ func NoteReaders(a *cmdutil.App, reads []dsv.AuditUse) {
 		output.Row(w)
 		readersTable(w, reads, false)
 	})
-}
-
-// warnOfPartialRights returns the caller's rights, and warns if they cover only a part of what the filter selects.
-func warnOfPartialRights(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (*auth.Caller, error) {
-	me, err := lookup.Rights(ctx, c)
-	if err == nil && hasPartialRights(me, f) {
-		warnOfPartialAnswer(a, f)
-	}
-	return me, err
 }
 
 func warnOfPartialAnswer(a *cmdutil.App, f dsv.AuditFilter) {
