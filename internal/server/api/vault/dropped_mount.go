@@ -65,7 +65,8 @@ func (c *call) noticeDroppedMount() {
 }
 
 // guardDroppedMount calls write for an operation on the request's secret, unless the request comes through one dropped
-// mount and the secret belongs to another. A client that uses only one such mount keeps working.
+// mount and the secret belongs to another, or is new and the mount may be misspelt. A client that uses only one such mount
+// keeps working.
 func (c *call) guardDroppedMount(op dsv.Op, write func(dsv.Op) (dsv.Written, error)) (dsv.Written, error) {
 	if c.dropped.IsZero() || c.isSecret(c.dropped) {
 		return write(op)
@@ -75,12 +76,12 @@ func (c *call) guardDroppedMount(op dsv.Op, write func(dsv.Op) (dsv.Written, err
 		if err != nil {
 			return dsv.Written{}, err
 		}
-		owner := c.owningMount(secret)
-		collides := !owner.IsZero() && owner != c.dropped
-		if collides && !c.isSecret(owner) {
-			return dsv.Written{}, invalid("%s and %s are not enabled mounts, so both mean %s/, "+
-				"and this would change the other's secret %s. Enable both with dsvctl mount create, "+
-				"and move their secrets into them", c.dropped, owner, requestTarget(c.R).mount, c.Path)
+		if err := c.checkOwner(c.Path.String(), secret.Labels); err != nil {
+			return dsv.Written{}, err
+		}
+		if other := c.mountBeside(); other != "" && !secret.Exists {
+			return dsv.Written{}, invalid("%s is not an enabled mount, so this would write %s. If you meant one like %s, check the spelling. "+
+				"Otherwise enable it with dsvctl mount create", c.dropped, c.Path, other)
 		}
 		written, err := write(claim(op, secret, c.dropped))
 		hasOwnCondition := op.Metadata != nil && op.Metadata.IfRevision != nil
@@ -90,10 +91,23 @@ func (c *call) guardDroppedMount(op dsv.Op, write func(dsv.Op) (dsv.Written, err
 	}
 }
 
+// checkOwner refuses a request that comes through one dropped mount, if a secret that it reads or writes belongs to another.
+func (c *call) checkOwner(secret string, labels dsv.Labels) error {
+	if c.dropped.IsZero() {
+		return nil
+	}
+	owner := c.owningMount(labels)
+	if owner.IsZero() || owner == c.dropped || c.isSecret(c.dropped) || c.isSecret(owner) {
+		return nil
+	}
+	return invalid("%s and %s are not enabled mounts, so both mean %s/, and this would reach the other's secret %s. "+
+		"Enable both with dsvctl mount create, and move their secrets into them", c.dropped, owner, requestTarget(c.R).mount, secret)
+}
+
 // owningMount returns the dropped mount that a secret belongs to, or zero. A label that a copy or a move has brought
 // along from elsewhere does not count, because the clients of that mount cannot reach the secret here.
-func (c *call) owningMount(secret gateway.Presence) dsv.Namespace {
-	owner, _ := dsv.ParseNamespace(secret.Labels.Get(droppedMountLabel)) // It is zero without the label.
+func (c *call) owningMount(labels dsv.Labels) dsv.Namespace {
+	owner, _ := dsv.ParseNamespace(labels.Get(droppedMountLabel)) // It is zero without the label.
 	shared, err := c.mountPath(requestTarget(c.R).mount)
 	if err != nil || !strings.HasPrefix(owner.String(), shared.String()+"/") {
 		return dsv.Namespace{}

@@ -22,6 +22,9 @@ func (c *call) metadataOf(path dsv.Path) (object, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkOwner(path.String(), m.Labels); err != nil {
+		return nil, err
+	}
 	versions := make(map[uint64]versionState, len(entries))
 	for _, e := range entries {
 		versions[e.Version.Version] = stateOf(e)

@@ -50,11 +50,17 @@ func timestamp(t dsv.Time) string {
 // and the caller wipes it.
 func (c *call) entry(version int) (gateway.Entry, error) {
 	e, err := c.Gateway.Secrets.Entry(c.Context(), c.Session, c.Path, uint64(max(version, 0)))
-	if err != nil || !e.Readable {
+	if err != nil {
 		return e, err
 	}
 	stored := e.Value
 	defer stored.Wipe()
+	if err := c.checkOwner(c.Path.String(), e.Labels); err != nil {
+		return gateway.Entry{}, err
+	}
+	if !e.Readable {
+		return e, nil
+	}
 	e.Value = dsv.SecretOf(entryOf(stored.Reveal(), e.JSON))
 	const copies = 3 // the entry, the response's data, and the response
 	if err := c.ChargeMemory(copies * e.Value.Len()); err != nil {

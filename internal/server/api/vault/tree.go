@@ -96,6 +96,9 @@ func (t *tree) keys(ns dsv.Namespace, dir string, consistency dsv.Consistency) (
 			return nil, err
 		}
 		for _, name := range page.Names {
+			if err := t.checkOwner(ns.String()+":"+name.Key, name.Labels); err != nil {
+				return nil, err
+			}
 			if keys, err = t.add(keys, dsv.EscapeSegment(dir)+name.Key); err != nil {
 				return nil, err
 			}

@@ -158,18 +158,26 @@ func (c *call) plainForm(entry jsonNode) (gateway.PlainForm, error) {
 	return gateway.PlainForm{Value: dsv.SecretOf(plainOf(entry)), IfNew: mount.StoresPlainValues() && entry.get("value").given()}, nil
 }
 
-// warnIfOutsideMounts warns if a secret lies in no recorded mount, although its first segment has recorded mounts below
-// it. A mistyped mount leads there, because the client drops the mistyped part before it writes.
+// warnIfOutsideMounts warns if a new secret lies beside the recorded mounts.
 func (c *call) warnIfOutsideMounts() {
-	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
-		return
-	}
-	first, _, _ := strings.Cut(c.Path.NS.String(), "/")
-	mounts, _ := c.Gateway.Mounts.Mounts(c.Context(), c.Session, first, dsv.Local) // The write has taken effect, and must not fail.
-	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
-		c.warn("This has created " + c.Path.String() + ", which is not in any enabled mount. If you meant one like " + mounts[i].Path +
+	if other := c.mountBeside(); other != "" {
+		c.warn("This has created " + c.Path.String() + ", which is not in any enabled mount. If you meant one like " + other +
 			", check the spelling.")
 	}
+}
+
+// mountBeside returns a recorded mount below the first segment of a secret that lies in no recorded mount, or "".
+// A mistyped mount leads there, because the client drops the mistyped part before it writes.
+func (c *call) mountBeside() string {
+	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
+		return ""
+	}
+	first, _, _ := strings.Cut(c.Path.NS.String(), "/")
+	mounts, _ := c.Gateway.Mounts.Mounts(c.Context(), c.Session, first, dsv.Local) // A write that has taken effect must not fail.
+	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
+		return mounts[i].Path
+	}
+	return ""
 }
 
 // warnOfDroppedDates warns if the previous version had an expiry or a due date, and the new one has none.
