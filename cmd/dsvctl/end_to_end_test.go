@@ -72,8 +72,8 @@ func TestAllScriptsEndToEnd(t *testing.T) {
 	long.Only(t)
 	t.Run("cluster", func(t *testing.T) {
 		c, params := scriptCluster(t, "/")
-		names := "dates encrypted environments examples fallback fields files find formats keepoverrides keeprunning layered layers manners " +
-			"metadata move personal project promote rename render rotate runfiles setfield slips spellings undo vault vaulthistory watch"
+		names := "all_or_none dates encrypted environments examples fallback fields files find formats keepoverrides keeprunning layered layers " +
+			"manners metadata move personal project promote rename render rotate runfiles setfield slips spellings undo vault vaulthistory watch"
 		testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", names)))
 	})
 	// These share their namespaces, so each gets a cluster.

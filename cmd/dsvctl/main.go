@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/transfercmd"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -55,7 +56,10 @@ func execute() int {
 	root := newRoot(a)
 	acceptVersionFlag(a, root, os.Args[1:])
 	adaptToSystem(a, root)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	if err != nil {
+		transfercmd.StopShell(a, cmd)
+	}
 	code := a.Report(ctx, err)
 	if ended, ok := errors.AsType[run.Exit](err); ok {
 		ended.Raise()

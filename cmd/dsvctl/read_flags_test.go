@@ -12,7 +12,9 @@ import (
 
 // Each command that takes the values of an instant warns once if they may still change.
 func TestNotFinalIsReported(t *testing.T) {
-	getenv := nodeThatAnswers(t, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1,"not_final":true}`)
+	const reference = `{"state":"found","version":1,"not_final":true}`
+	getenv := nodeThatAnswers(t, `{"names":[{"namespace":"a","key":"K"},{"namespace":"a","key":"L"}],"value":"eA==","version":1,"not_final":true,`+
+		`"references":[`+reference+`,`+reference+`]}`)
 	for _, command := range []string{"get K", "rollback K", "copy a:K b:K", "export -"} {
 		printed := new(strings.Builder)
 		root := newRoot(&cmdutil.App{Stdout: io.Discard, Stderr: printed, Getenv: getenv})

@@ -6,9 +6,11 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // AllowLoaderLabel, with the value "true", lets @all of Vault's API give a secret although [MayBecomeLoader].
+// Whoever may write a secret must not decide that alone, so setting the label needs the verb destroy.
 const AllowLoaderLabel = "dsv.allow-loader"
 
 // loaderVariables are the environment variables that make a program, a shell or a language runtime load or run other code.
@@ -54,3 +56,23 @@ func MayBecomeLoader(key string) bool {
 
 // AllowsLoader reports whether the labels of a secret have [AllowLoaderLabel].
 func AllowsLoader(labels dsv.Labels) bool { return labels.Get(AllowLoaderLabel) == "true" }
+
+// LoaderFault returns the fault for a loader variable that --allow does not name.
+func LoaderFault(line int, name string) dsv.Fault {
+	return invalid(line, name, "can make programs run other code, or leak their token: if you intend this, give --allow "+name)
+}
+
+// IsLoader reports whether a name in the dialect's output becomes a loader variable. A JSON or YAML object is no
+// environment. Any other output may be loaded on any system, so the variables of Windows count too.
+func (d Dialect) IsLoader(name string) bool {
+	isObject := d.resolved().name == "json" || d.resolved().name == "yaml"
+	return !isObject && IsLoaderVariable(name, "windows")
+}
+
+// LoaderFaults returns a fault for each loader variable whose value depends on a secret, unless allow names it.
+func (f *File) LoaderFaults(to Dialect, allow []string) []dsv.Fault {
+	return lists.FilterMap(f.Assignments(), func(x Assignment) (dsv.Fault, bool) {
+		isRefused := to.IsLoader(x.Name) && !slices.Contains(allow, x.Name)
+		return LoaderFault(x.Line, x.Name), isRefused && len(f.Only(f.Needs([]string{x.Name})).References()) > 0
+	})
+}

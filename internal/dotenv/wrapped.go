@@ -6,34 +6,50 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// WrappedWarning returns the warning for a secret that is passed whole, and false unless it is a JSON object whose only
-// field is "value". Vault's clients write a single value in that way, and a program rarely expects the whole object.
-// The command in the warning keeps every byte of the field and the dates of the version, and replaces no other version.
-func WrappedWarning(secret dsv.Found) (string, bool) {
+// LooksWrapped reports whether a value is a JSON object whose only field is "value".
+func LooksWrapped(value dsv.Secret) bool {
+	field, isAlone := loneValueField(value)
+	field.Wipe()
+	return isAlone
+}
+
+// loneValueField returns a copy of the field "value" of a JSON object, and whether the object has no other field.
+func loneValueField(object dsv.Secret) (_ dsv.Secret, isAlone bool) {
 	count, isNamedValue := 0, false
-	fields, err := Fields(secret.Value, func(name string) bool {
+	fields, err := Fields(object, func(name string) bool {
 		count++
 		isNamedValue = name == "value"
 		return isNamedValue
 	})
-	value, isSet := fields["value"] // A null is not.
-	defer value.Wipe()
-	if err != nil || count != 1 || !isNamedValue {
-		return "", false
+	return fields["value"], err == nil && count == 1 && isNamedValue
+}
+
+// WrappedFault returns the fault of passing a secret on whole, and false unless it [LooksWrapped] and is marked as a JSON
+// object. Vault's clients write a single value in that way, so a program may expect the field as well as the object.
+// The commands in the fault keep every byte and the dates of the version, and replace no other version.
+func WrappedFault(secret dsv.Found) (dsv.Fault, bool) {
+	if !secret.JSON {
+		return dsv.Fault{}, false
 	}
-	flags := fmt.Sprint("--exact --if-version ", secret.Version)
-	if isSet && value.Len() == 0 {
-		flags += " --allow-empty"
+	field, isAlone := loneValueField(secret.Value)
+	defer field.Wipe()
+	if !isAlone {
+		return dsv.Fault{}, false
 	}
-	if IsObject(value) { // Otherwise it would inherit the mark as JSON, and Vault's clients would wrap it again.
-		flags += " --json=false"
-	}
+	name := secret.Namespace + ":" + secret.Key
+	put := fmt.Sprintf("dsvctl secret put %s - --exact --json=false --if-version %d", name, secret.Version)
 	if !secret.Expires.IsZero() {
-		flags += " --expires " + secret.Expires.String()
+		put += " --expires " + secret.Expires.String()
 	}
 	if !secret.Due.IsZero() {
-		flags += " --due " + secret.Due.String()
+		put += " --due " + secret.Due.String()
 	}
-	return fmt.Sprintf(`%s is passed as the JSON object {"value":...}. To store the value alone, run: `+
-		`dsvctl secret get %[1]s --field value | dsvctl secret put %[1]s - %s`, secret.Namespace+":"+secret.Key, flags), true
+	putField := put
+	if field.Len() == 0 {
+		putField += " --allow-empty"
+	}
+	detail := fmt.Sprintf(`is the JSON object {"value":...}, so say which of the two is meant. `+
+		"For the field, write secret(%s#value) in a template, or run: dsvctl secret get %s --field value | %s ; "+
+		"for the whole object, run: dsvctl secret get %[2]s | %[4]s", secret.Key, name, putField, put)
+	return dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: detail}, true
 }

@@ -15,6 +15,8 @@ type Request struct {
 	Meta      request.Meta  // of the write; Process sets its preconditions
 	MaxValue  int           // bytes of an enc() value; 0 means dsv.MaxValue
 	Quota     Quota         // nil if the process serves no other caller
+
+	RendersWrapped bool // a secret with a [dotenv.WrappedFault] is rendered as it is
 }
 
 // maxAttempts bounds how often a file is read again because its secrets changed before it was stored.

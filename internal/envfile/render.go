@@ -17,6 +17,9 @@ func (a *attempt) render(ctx context.Context) error {
 	if !wanted || !complete {
 		return nil
 	}
+	if a.out.Faults = a.wrappedFaults(); len(a.out.Faults) > 0 {
+		return nil
+	}
 	return a.metered(ctx, &a.renderSteps, func(meter dotenv.Meter) error {
 		dialect, err := dotenv.ParseDialect(cmp.Or(a.Dialect, "smart"))
 		if err != nil {
@@ -35,6 +38,22 @@ func (a *attempt) render(ctx context.Context) error {
 		a.out.Faults = faults[:min(len(faults), maxFaults)]
 		return nil
 	})
+}
+
+// wrappedFaults returns a fault for each secret that would be rendered as the object {"value":...}, on its first line.
+func (a *attempt) wrappedFaults() (faults []dsv.Fault) {
+	checked := map[string]bool{}
+	for _, r := range a.refs {
+		if a.RendersWrapped || r.Field != "" || a.hasEnc(r.ID()) || checked[r.ID()] || len(faults) == maxFaults {
+			continue
+		}
+		checked[r.ID()] = true
+		if fault, isWrapped := dotenv.WrappedFault(a.found[r.ID()].Found); isWrapped {
+			fault.Line = r.Line
+			faults = append(faults, fault)
+		}
+	}
+	return faults
 }
 
 // returnValues moves each value that was read for a secret() into the first reference that names it.

@@ -79,6 +79,8 @@
 //   - Level 9, for logins: the own audience of a cluster, and events of GitHub that a binding must name.
 //   - Level 9, for secrets: RENEW, the dates in the result of a KEEP, and a check for each operation of a GROUP.
 //     Batches have checks from this level on.
+//   - Level 9, for reads: gateways refuse @all while a secret has expired, is a loader variable or is a wrapped value.
+//     They also refuse to render a wrapped value.
 //
 // A node stops before a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // continues from there once a later version runs. Only the operator can stop a node in this way.

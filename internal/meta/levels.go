@@ -83,4 +83,8 @@ const (
 	RenewLevel = 9
 	// GroupedBatchLevel is the level from which each transaction of a GROUP may have as many checks as operations.
 	GroupedBatchLevel = 9
+
+	// SafeReadsLevel is the level from which gateways refuse to give a program an incomplete environment, a loader
+	// variable or a wrapped value.
+	SafeReadsLevel = 9
 )

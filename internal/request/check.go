@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // Authorizer returns an error unless the caller has all of the verbs on a secret.
@@ -70,6 +71,13 @@ func checkOp(ns dsv.Namespace, op dsv.Op, authorize Authorizer) error {
 	}
 	if err := authorize(verbs, dsv.Path{NS: ns, Key: op.Key}); err != nil {
 		return err
+	}
+	if op.Metadata != nil && op.Metadata.Labels.Get(dotenv.AllowLoaderLabel) != "" {
+		if err := authorize(auth.Destroy, dsv.Path{NS: ns, Key: op.Key}); err != nil {
+			denial := *dsv.AsError(err)
+			denial.Detail += ". Setting the label " + dotenv.AllowLoaderLabel + " needs that right"
+			return &denial
+		}
 	}
 	switch {
 	case op.HasValue() && op.Value.Reveal() == nil:

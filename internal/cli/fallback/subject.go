@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/contexts"
 )
@@ -23,6 +24,7 @@ type Subject struct {
 	Namespaces []string // the layers, in their order
 	Template   []byte   // nil for the secrets of the namespaces
 	Only       []string
+	Except     []string
 }
 
 // binding has the digests of a subject's parts, so that a refusal can name the part that differs.
@@ -40,10 +42,11 @@ func (s Subject) binding() binding {
 	if info, err := os.Stat(s.CAFile); err == nil && info.Mode().IsRegular() {
 		ca, _ = textfile.Read(s.CAFile) // An unreadable file matches no readable one.
 	}
+	chosen := slices.Concat(s.Only, lists.Map(s.Except, func(pattern string) string { return "!" + pattern }))
 	return binding{
 		Cluster:     digest(s.Addr.Canonical(), string(ca)),
 		Namespaces:  digest(s.Namespaces),
-		Template:    digest(s.Template, slices.Sorted(slices.Values(s.Only))),
+		Template:    digest(s.Template, slices.Sorted(slices.Values(chosen))),
 		Fingerprint: s.Fingerprint,
 	}
 }
@@ -62,7 +65,7 @@ func (b binding) check(wanted binding) error {
 	case b.Namespaces != wanted.Namespaces:
 		return errors.New("it was written for other namespaces")
 	case b.Template != wanted.Template:
-		return errors.New("it was written for another template, or another --only")
+		return errors.New("it was written for another template, or another --only or --except")
 	}
 	return nil
 }

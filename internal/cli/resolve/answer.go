@@ -39,6 +39,9 @@ func (s *Scope) FetchAnswer(ctx context.Context, c *client.Client, note output.N
 	if err == nil && len(s.InUse) > 0 {
 		err = s.checkInUse(ctx, c, refs)
 	}
+	if err == nil {
+		err = s.CheckWrapped(ctx, c, refs, got)
+	}
 	a := Answer{Homes: map[string]string{}, Values: map[string][]byte{}, absent: s.absent}
 	if s.Generated {
 		for _, r := range refs {
@@ -49,13 +52,12 @@ func (s *Scope) FetchAnswer(ctx context.Context, c *client.Client, note output.N
 	}
 	if err != nil {
 		s.Wipe()
-		return a, err
+		return a, s.withAdvice(err)
 	}
 	if s.WithMarks {
 		s.marks = s.findMarks(ctx, c, note, refs, got.References)
 		a.Marks = s.marks
 	}
-	s.WarnOfWrapped(note, refs, got)
 	for key, ns := range s.keyLayers {
 		a.Homes[key.String()] = ns.String()
 	}
@@ -73,6 +75,20 @@ func (s *Scope) FetchAnswer(ctx context.Context, c *client.Client, note output.N
 		}
 	}
 	return a, nil
+}
+
+// ExpiredAdvice ends the fault for a secret that has expired, in a read of a whole namespace.
+const ExpiredAdvice = ": store a new value, or delete it. For run, export and copy, --except leaves it out"
+
+// withAdvice adds ExpiredAdvice to the faults of a generated template, which has no line that the user could remove.
+func (s *Scope) withAdvice(err error) error {
+	faults := dsv.AsError(err).Faults
+	for i, f := range faults {
+		if s.Generated && f.Code == dsv.CodeExpired && f.Line == 0 {
+			faults[i].Detail += ExpiredAdvice
+		}
+	}
+	return err
 }
 
 // Restore copies the values of an earlier answer into s, where Lookup finds them.

@@ -57,12 +57,3 @@ func CheckNoneLost(missing ...Override) error {
 	}
 	return nil
 }
-
-// ReportLeftOut names the secrets that a read of whole namespaces lacks because they are gone.
-func ReportLeftOut(note output.NoteFunc, missing ...Override) {
-	for _, o := range missing {
-		if o.Gone != "" {
-			note("WARNING: %s is left out: it %s", o.Path, o.Gone.Phrase(o.MovedTo))
-		}
-	}
-}

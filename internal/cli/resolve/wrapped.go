@@ -1,39 +1,35 @@
 package resolve
 
 import (
+	"context"
+
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
-// WarnOfWrapped names each secret that refs pass whole although it is an object whose only field is "value". got is
-// what [Scope.Fetch] has returned for refs.
-func (s *Scope) WarnOfWrapped(note output.NoteFunc, refs []dotenv.Ref, got dsv.Env) {
-	named := map[dsv.Path]bool{}
+// CheckWrapped refuses the references that have a [dotenv.WrappedFault]. got is what [Scope.Fetch] has returned for refs.
+func (s *Scope) CheckWrapped(ctx context.Context, c *client.Client, refs []dotenv.Ref, got dsv.Env) error {
+	var faults []dsv.Fault
 	for i, answer := range got.References {
 		r := refs[i]
-		read := s.withLayer(r).In(s.NS, s.At)
-		path := dsv.Path{NS: read.NS, Key: read.Key}
-		if r.Kind != dotenv.Secret || r.Field != "" || named[path] {
+		isWhole := r.Kind == dotenv.Secret && r.Field == "" && answer.State == dsv.RefFound
+		if !isWhole || answer.Version == 0 || !dotenv.LooksWrapped(s.known[s.withLayer(r).In(s.NS, s.At).ID()]) {
 			continue
 		}
-		warning, isWrapped := dotenv.WrappedWarning(dsv.Found{
-			Namespace: path.NS.String(),
-			Key:       path.Key.String(),
-			Version:   answer.Version,
-			Value:     s.known[read.ID()],
-			Expires:   answer.Expires,
-			Due:       answer.Due,
-		})
-		if !isWrapped {
-			continue
+		// The answer for a template does not say whether a value is marked as JSON.
+		found, err := c.Get(ctx, s.pathOf(r), &dsv.ReadOptions{Version: answer.Version, Consistency: s.Consistency})
+		if err != nil {
+			return err
 		}
-		named[path] = true
-		if s.Generated {
-			note("WARNING: %s", warning)
-		} else {
-			r.Field = "value"
-			note("WARNING: %s\nOr write %s in %s", warning, r, s.describeLine(r.Line))
+		if fault, isWrapped := dotenv.WrappedFault(found); isWrapped {
+			fault.Line = r.Line
+			faults = append(faults, fault)
 		}
+		found.Value.Wipe()
 	}
+	if len(faults) > 0 {
+		return s.Refuse(faults)
+	}
+	return nil
 }

@@ -14,7 +14,6 @@ func loaderFaults(f *dotenv.File, only, allow []string) []dsv.Fault {
 	return lists.FilterMap(f.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
 		isPassed := !x.NameOnly && (only == nil || slices.Contains(only, x.Name))
 		refused := isPassed && dotenv.IsLoaderVariable(x.Name, runtime.GOOS) && !slices.Contains(allow, x.Name)
-		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or leak their token: " +
-			"if you intend this, give --allow " + x.Name}, refused
+		return dotenv.LoaderFault(x.Line, x.Name), refused
 	})
 }

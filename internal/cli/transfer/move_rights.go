@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // Every move needs these verbs on the old and on the new name.
@@ -18,7 +19,7 @@ const (
 // verbsToReceive returns the verbs that the new name of a secret with this history needs.
 func verbsToReceive(h migrate.History) auth.Verb {
 	verbs := targetVerbs
-	if h.Limits.MaxVersions != 0 {
+	if h.Limits.MaxVersions != 0 || h.Labels.Get(dotenv.AllowLoaderLabel) != "" {
 		verbs |= auth.Destroy
 	}
 	if len(h.Versions) == 0 {

@@ -81,13 +81,6 @@ func (r RotationRecords) findByPath(ctx context.Context, secret dsv.Path) (*migr
 	return r.find(ctx, secret, own.Labels)
 }
 
-// IsWithheld reports whether a secret whose value was denied is an attached rotation record.
-// That is the only reason to deny a value to a caller who may call Head on it.
-func (r RotationRecords) IsWithheld(ctx context.Context, p dsv.Path) bool {
-	_, err := r.Client.Head(ctx, p, nil)
-	return err == nil || dsv.KindOf(err) == dsv.KindNotFound
-}
-
 // CheckDestroy fails if a secret has a rotation record, which would keep the passwords of the destroyed versions.
 // The destroy itself is refused too, but only after the user has confirmed it.
 func (r RotationRecords) CheckDestroy(ctx context.Context, secret dsv.Path) error {

@@ -81,8 +81,12 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		q := open[p.NS]
 		with := attrs[name]
 		if renewer := with.Labels.Get(dsv.RenewedByLabel); renewer != "" && t.CopiedFrom != "" {
+			// The program that renews the original knows nothing of the copy, whose due date must be announced like any other.
 			t.Note("WARNING: %s renews only the original, so the value in %s may stop working", renewer, p)
-			with.Labels = withoutRenewer(with.Labels)
+			with.Labels = withoutLabels(with.Labels, dsv.RenewedByLabel, attachment.RotationRecordLabel)
+		}
+		if t.CopiedFrom != "" { // The owner of the source must not decide what programs at the target load.
+			with.Labels = withoutLabels(with.Labels, dotenv.AllowLoaderLabel)
 		}
 		op := storeOp(t.Note, p, all[name], with)
 		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < dsv.MaxLabeledOps &&
@@ -156,12 +160,11 @@ func (t Target) pendingWriteOf(name string) (pendingWrite, error) {
 	return pendingWrite{from: from.NS, to: to}, err
 }
 
-// withoutRenewer returns the labels for a copy. The program that renews the original knows nothing of the copy, whose
-// due date must therefore be announced like any other.
-func withoutRenewer(labels dsv.Labels) dsv.Labels {
+func withoutLabels(labels dsv.Labels, names ...string) dsv.Labels {
 	rest := labels.Map()
-	delete(rest, dsv.RenewedByLabel)
-	delete(rest, attachment.RotationRecordLabel)
+	for _, name := range names {
+		delete(rest, name)
+	}
 	labels, _ = dsv.LabelsOf(rest) // A subset of valid labels is valid.
 	return labels
 }

@@ -73,6 +73,7 @@ type Secrets interface {
 		m gateway.Meta) (_ dsv.Written, wasPlain bool, _ error)
 	Entries(ctx context.Context, s *gateway.Session, p dsv.Path) (dsv.Metadata, []gateway.Entry, error)
 	Environment(ctx context.Context, s *gateway.Session, ns dsv.Namespace, withValues bool) (gateway.Environment, error)
+	RefusesUnsafeReads(ns dsv.Namespace) bool
 	Presence(ctx context.Context, s *gateway.Session, verbs auth.Verb, p dsv.Path) (gateway.Presence, error)
 	Metadata(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Metadata, error)
 	Limits(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.NamespaceLimits, error)

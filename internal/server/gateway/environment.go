@@ -1,15 +1,18 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/request"
@@ -18,9 +21,11 @@ import (
 
 // Environment is all live secrets of one namespace, as of one offset of the log.
 type Environment struct {
-	Secrets []ReadResult // by key; none has an error
-	Expired []dsv.Key    // the secrets that are not live because they have expired
+	Secrets []ReadResult // by key, with their labels; none has an error
 	Changed dsv.Time     // when a secret last came, changed or went
+
+	// Objections say why a program must not get these secrets. There are none if [Secrets.RefusesUnsafeReads].
+	Objections []string
 
 	// Version is a hash of which versions the secrets have, and of no value. So it is the same on every node, and has
 	// no order. It is positive, and fits a signed integer of 32 bits.
@@ -30,6 +35,12 @@ type Environment struct {
 // OnEnvironment describes the read of an [Environment]. Rights on only some keys are not enough, because the result
 // would lack the others. The decision does not depend on which secrets exist, so a denial reveals none.
 func OnEnvironment(ns dsv.Namespace) Access { return OnNamespace(auth.Read|auth.List, ns) }
+
+// RefusesUnsafeReads reports whether a namespace has reached the level from which nodes refuse to give a program an
+// incomplete environment, a loader variable or a wrapped value.
+func (sec *Secrets) RefusesUnsafeReads(ns dsv.Namespace) bool {
+	return sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level >= meta.SafeReadsLevel
+}
 
 // Environment reads all live secrets of a namespace strictly, or fails. It is [Secrets.List] and [Secrets.Read] on one
 // snapshot, and has the limits of a .env file. The caller wipes the values, if it has asked for them.
@@ -44,17 +55,18 @@ func (sec *Secrets) Environment(ctx context.Context, s *Session, ns dsv.Namespac
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	batch := sec.newSnapshotRead(s, ns)
-	lookup := func(tx store.Txn) (match, error) {
+	var live []meta.Listed
+	lookup := func(tx store.Txn) (_ match, err error) {
 		env = Environment{}
-		queries, err := sec.listEnvironment(tx, ns, withValues, &env)
-		if err != nil {
+		if live, err = sec.listEnvironment(tx, ns, &env); err != nil {
 			return match{}, err
 		}
+		queries := lists.Map(live, func(n meta.Listed) ReadQuery { return ReadQuery{Key: n.Key, Value: withValues} })
 		return match{}, batch.lookUp(tx, queries)
 	}
 	snapshot, err := sec.read(ctx, &query{path: dsv.Path{NS: ns}, session: s, verb: auth.Read, lookup: lookup})
 	if err == nil {
-		err = checkEnvironment(batch)
+		err = cmp.Or(sec.refuseUnsafe(ns, env), checkEnvironment(batch)) // No value is read in vain.
 	}
 	if err != nil {
 		return Environment{}, err
@@ -63,14 +75,39 @@ func (sec *Secrets) Environment(ctx context.Context, s *Session, ns dsv.Namespac
 	if env.Secrets, err = batch.fetch(ctx, snapshot); err != nil {
 		return Environment{}, dsv.AtIndex(err, 0) // The index of a query means nothing to the caller.
 	}
+	for i, secret := range env.Secrets {
+		env.Secrets[i].Labels = live[i].Labels
+		if fault, isWrapped := dotenv.WrappedFault(secret.Found); isWrapped {
+			env.object(fault.Name + " " + fault.Detail)
+		}
+	}
+	if err := sec.refuseUnsafe(ns, env); err != nil {
+		request.Wipe(env.Secrets)
+		return Environment{}, err
+	}
 	return env, nil
 }
 
-// listEnvironment returns a query for each live secret of a namespace, and sets Expired and Changed in env.
-func (sec *Secrets) listEnvironment(tx store.Txn, ns dsv.Namespace, withValues bool, env *Environment) ([]ReadQuery, error) {
-	var queries []ReadQuery
+// object adds an objection, unless there are too many to show.
+func (env *Environment) object(text string) {
+	const maxObjections = 20
+	if len(env.Objections) < maxObjections {
+		env.Objections = append(env.Objections, text)
+	}
+}
+
+// refuseUnsafe returns the error for the objections to an environment. It is no 404, which would say that all is gone.
+func (sec *Secrets) refuseUnsafe(ns dsv.Namespace, env Environment) error {
+	if len(env.Objections) == 0 || !sec.RefusesUnsafeReads(ns) {
+		return nil
+	}
+	return dsv.E(dsv.KindUnprocessable, dsv.CodeUnprocessable, strings.Join(env.Objections, "\n"))
+}
+
+// listEnvironment returns the live secrets of a namespace. It sets Changed in env, and the objections that need no value.
+func (sec *Secrets) listEnvironment(tx store.Txn, ns dsv.Namespace, env *Environment) (live []meta.Listed, _ error) {
 	var changed int64
-	page := meta.ListQuery{NS: ns, Limit: store.PageRows, Deleted: true, Purged: true, Now: time.Now().UnixMicro()}
+	page := meta.ListQuery{NS: ns, Limit: store.PageRows, Deleted: true, Purged: true, WithLabels: true, Now: time.Now().UnixMicro()}
 	for {
 		names, more, err := meta.List(tx, sec.partitions.PartitionOf(ns), page)
 		if err != nil {
@@ -79,19 +116,24 @@ func (sec *Secrets) listEnvironment(tx store.Txn, ns dsv.Namespace, withValues b
 		for _, n := range names {
 			page.After = n.Key.String()
 			changed = max(changed, n.Boundary)
+			path := dsv.Path{NS: ns, Key: n.Key}
 			if n.Live {
-				queries = append(queries, ReadQuery{Key: n.Key, Value: withValues})
+				live = append(live, n)
 			} else if meta.Expired(n.Expires, page.Now) {
-				env.Expired = append(env.Expired, n.Key)
+				env.object(fmt.Sprintf("%s has expired: store a new value, or delete it", path))
 				changed = max(changed, n.Expires)
 			}
+			if n.Live && dotenv.MayBecomeLoader(n.Key.String()) && !dotenv.AllowsLoader(n.Labels) {
+				env.object(fmt.Sprintf("%s can make programs run other code, or leak their token: delete it, or if you intend this, "+
+					"run with the right destroy: dsvctl secret label %[1]s %s=true", path, dotenv.AllowLoaderLabel))
+			}
 		}
-		if len(queries) > dotenv.MaxSecret {
+		if len(live) > dotenv.MaxSecret {
 			return nil, environmentTooLarge(ns, fmt.Sprint(dotenv.MaxSecret, " secrets"))
 		}
 		if !more {
 			env.Changed = dsv.TimeOf(changed)
-			return queries, nil
+			return live, nil
 		}
 	}
 }

@@ -18,6 +18,7 @@ type Secrets interface {
 	Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	IdempotencyKeyState(s *gateway.Session, ns dsv.Namespace, key string) (request.KeyState, error)
+	RefusesUnsafeReads(ns dsv.Namespace) bool
 	AcquireCPU(ctx context.Context, s *gateway.Session) (end func(), _ error)
 }
 
@@ -25,6 +26,7 @@ type Secrets interface {
 func Process(ctx context.Context, secrets Secrets, s *gateway.Session, req envfile.Request) (dsv.Env, error) {
 	c := sessionAdapter{secrets, s}
 	req.Quota = c
+	req.RendersWrapped = !secrets.RefusesUnsafeReads(req.Namespace)
 	return envfile.Process(ctx, c, req)
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/server/replica"
@@ -127,6 +128,9 @@ func (p *Peers) authorizePrepare(ctx context.Context, local *Local, q *meta.Prep
 func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 	for i, o := range q.Msg.GetOps() {
 		err := caller.Allow(auth.VerbsOfOp(o), q.NS, q.Keys[i])
+		if err == nil && slices.ContainsFunc(o.GetOptions().GetMetadata().GetLabels(), allowsLoader) {
+			err = caller.Allow(auth.Destroy, q.NS, q.Keys[i])
+		}
 		if o.GetKind() == metapb.OpKind_SET_LIMITS { // The limits also apply to the namespaces below.
 			err = caller.AllowTree(auth.VerbsOfOp(o), auth.PrefixOf(q.NS))
 		}
@@ -143,6 +147,10 @@ func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 		}
 	}
 	return nil
+}
+
+func allowsLoader(l *metapb.Label) bool {
+	return l.GetName() == dotenv.AllowLoaderLabel && l.GetValue() != ""
 }
 
 // decodePrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.

@@ -30,6 +30,8 @@ func (c *Gateway) Environment(context.Context, *gateway.Session, dsv.Namespace, 
 	return gateway.Environment{}, errNeedsLog
 }
 
+func (c *Gateway) RefusesUnsafeReads(dsv.Namespace) bool { return true }
+
 func (c *Gateway) Presence(context.Context, *gateway.Session, auth.Verb, dsv.Path) (gateway.Presence, error) {
 	return gateway.Presence{}, errNeedsLog
 }

@@ -181,8 +181,9 @@ func (side diffSide) read(ctx context.Context, at cmdutil.Instant, mayMiss func(
 	a := side.app
 	if side.file == nil {
 		read := secretio.ReadOptions{At: at, Fallbacks: side.fallbacks}
-		got.values, _, err = read.ReadAll(ctx, a, side.client, side.ns, side.recursive)
-		got.layers = read.Origins
+		var all secretio.Snapshot
+		all, err = read.ReadAll(ctx, a, side.client, secretio.Source{Namespace: side.ns, Recursive: side.recursive})
+		got.values, got.layers = all.Values(), all.Origins()
 	} else {
 		side.file.At = at.Time
 		got.values, got.missed, err = envplan.Values(ctx, side.client, a.Note, side.file, mayMiss)

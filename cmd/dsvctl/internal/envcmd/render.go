@@ -23,6 +23,7 @@ type envRenderOptions struct {
 	storeOptions
 	out     secretio.OutFlags
 	dialect string
+	allow   []string
 	offline secretio.FallbackFlags
 }
 
@@ -45,6 +46,9 @@ Formats:
   json, yaml             one object
   k8s, k8s:NAME          a Kubernetes Secret
   github                 $GITHUB_ENV; the values are masked in the job's log
+
+Except in json and yaml, a variable that can make a program run other code, like
+LD_PRELOAD, takes its value from a secret only if --allow names it.
 
 Do not load sh output in a multibyte locale other than UTF-8, such as
 zh_CN.GB18030. There the shell can misread a closing quote, and run a part of a
@@ -71,6 +75,7 @@ GitHub, that check is based only on their documentation.`,
 	o.register(a, cmd)
 	cmd.Flags().StringVar(&o.out.Name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&o.out.Mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
+	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, secretio.AllowUsage)
 	o.ConsistencyFlag(cmd)
 	o.TakesLayers(a, cmd)
 	o.offline.Register(a, cmd)
@@ -108,6 +113,9 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Cli
 	if e.Stores() && !o.template.KeepsTemplate() {
 		return cmdutil.Usage(e.Name + " still has enc(), which a second run would refuse: give --in-place or --template-out FILE")
 	}
+	if faults := e.Parsed.LoaderFaults(to, o.allow); len(faults) > 0 {
+		return e.Refuse(faults)
+	}
 	e.Update = o.update
 	return o.render(cmd, a, c, e, values, to)
 }
@@ -117,7 +125,7 @@ func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.
 	if e.Stores() {
 		got, err := e.Resolve(ctx, c, a.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
 		if err == nil {
-			e.WarnOfWrapped(a.Note, e.Parsed.References(), got)
+			err = e.CheckWrapped(ctx, c, e.Parsed.References(), got)
 		}
 		return err
 	}
@@ -176,6 +184,9 @@ func (o *envRenderOptions) render(
 		return err
 	}
 	defer file.Discard()
+	if err := secretio.KeepPrivate(a, file); err != nil {
+		return err
+	}
 	if e.Stores() { // only now that all else is known to work
 		if _, err := e.Store(cmd.Context(), c, a.Note, plan); err != nil {
 			return err
@@ -192,7 +203,6 @@ func (o *envRenderOptions) render(
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
 		maskResolved(a, e)
 	}
-	secretio.WarnOfOutput(a, file)
 	if file != nil {
 		return file.Commit(rendered)
 	}

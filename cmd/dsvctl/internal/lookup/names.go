@@ -5,7 +5,6 @@ package lookup
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -14,13 +13,18 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/migrate"
-	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 // Names lists the secrets of a namespace. If recursive is set, it includes the namespaces below, and "" and "/" stand
 // for all.
 func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]dsv.Name, error) {
+	listed, err := Listed(ctx, a, c, ns, recursive, o)
+	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
+}
+
+// Listed is like Names, but also says at which offset each name was listed.
+func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]migrate.Listed, error) {
 	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
 	}
@@ -34,7 +38,7 @@ func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, rec
 	if err == nil && recursive {
 		err = WarnOfUnlisted(ctx, a, c, ns, recursive)
 	}
-	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
+	return listed, err
 }
 
 // WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, if recursive is set, of those below it.
@@ -64,16 +68,6 @@ func WarnOfHidden(a *cmdutil.App, view protection.View, tree string) {
 	if hidden := view.Hidden(tree); len(hidden) > 0 {
 		a.Note("WARNING: the protected secrets of %v are left out: you need an end-to-end context to see them", hidden)
 	}
-}
-
-// OnlyLive drops the secrets that are not live. It names the expired ones, because nobody has removed them.
-func OnlyLive(a *cmdutil.App, names []dsv.Name) []dsv.Name {
-	return slices.DeleteFunc(names, func(n dsv.Name) bool {
-		if n.Deleted && !n.Expires.IsZero() {
-			a.Note("WARNING: %s:%s is left out: it expired at %s", n.Namespace, n.Key, output.FormatTime(n.Expires))
-		}
-		return n.Deleted
-	})
 }
 
 // FirstBelow returns a namespace below ns that a command has left out, or "". A recursive command leaves out none.

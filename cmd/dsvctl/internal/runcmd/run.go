@@ -32,7 +32,8 @@ func New(a *cmdutil.App) *cobra.Command {
 		Long: `Run a program with secrets in its environment.
 
 With --env-file, the program gets that file's plain values and its secret()s.
-Without it, the program gets all secrets of the namespace. "${APP_NAME}" is
+Without it, the program gets all secrets of the namespace, and does not start
+while one of them has expired, unless --except leaves it out. "${APP_NAME}" is
 expanded from an earlier line or from the environment; an unset variable is an
 error. In an environment of a project, or with -n A,B, each secret comes from
 the last layer that has it. The project can name the .env file too, and a
@@ -96,6 +97,8 @@ it does not exist, and otherwise one of dsvctl's own.`,
 	f.BoolVar(&r.noEnvFile, "no-env-file", false, "ignore the project's .env file and personal file")
 	cmd.MarkFlagsMutuallyExclusive("env-file", "no-env-file")
 	f.StringSliceVar(&r.only, "only", nil, "pass only these variables")
+	f.StringSliceVar(&r.Except, "except", nil, "without a .env file: leave out these keys or patterns")
+	cmd.MarkFlagsMutuallyExclusive("only", "except")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these variables, "+
 		"although they can make programs run other code (like NODE_OPTIONS) or hold dsvctl's token")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
@@ -143,7 +146,7 @@ func (r *runner) checkFlags(cmd *cobra.Command) error {
 	case r.signal != "" && run.SignalNamed(r.signal) == 0:
 		return cmdutil.Usage("--signal is not a known signal: give a name like HUP or USR1")
 	}
-	return cmp.Or(cmdutil.CheckNames("--only", r.only), r.CheckWatch(r.watch, r.splay))
+	return cmp.Or(cmdutil.CheckNames("--only", r.only), secretio.RefuseEmptyLists(cmd), r.CheckWatch(r.watch, r.splay))
 }
 
 // envFiles returns the name of the template, or "" if the program gets the secrets of its namespaces, and the names of
@@ -172,7 +175,10 @@ func (r *runner) load(ctx context.Context, a *cmdutil.App) error {
 	if err != nil {
 		return err
 	}
-	subject := fallback.Subject{Only: r.only}
+	if name != "" && len(r.Except) > 0 {
+		return cmdutil.Usage("--except is for a whole namespace: choose the variables of " + name + " with --only")
+	}
+	subject := fallback.Subject{Only: r.only, Except: r.Except}
 	if name != "" {
 		if r.template, err = r.ReadEnv(ctx, a, name); err != nil {
 			return err
@@ -207,21 +213,20 @@ func (r *runner) neededKeys() []string {
 }
 
 // namespaceFile returns the file of a program without a template. It has the secrets of names, or all if there is none.
-func (r *runner) namespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, names []string, passed *resolve.File) (*resolve.File, error) {
-	e, err := r.NamespaceFileAfter(ctx, a, c, names, passed)
+func (r *runner) namespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, names []string) (*resolve.File, error) {
+	e, err := r.NamespaceFile(ctx, a, c, names...)
 	if err != nil {
 		return nil, err
 	}
 	return e, e.Combine(r.overlays, r.only)
 }
 
-// read returns the program's .env file with its values. passed is the file that the program runs with, or nil before
-// its start. Only then may the values come from the fallback.
-func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, passed *resolve.File) (e *resolve.File, err error) {
+// read returns the program's .env file with its values. Only before its start may they come from the fallback.
+func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, isRunning bool) (e *resolve.File, err error) {
 	e = r.template
 	fetch := func(ctx context.Context) (_ resolve.Answer, err error) {
 		if r.template == nil { // The namespace may have other secrets by now.
-			if e, err = r.namespaceFile(ctx, a, c, r.neededKeys(), passed); err != nil {
+			if e, err = r.namespaceFile(ctx, a, c, r.neededKeys()); err != nil {
 				return resolve.Answer{}, err
 			}
 		}
@@ -232,16 +237,16 @@ func (r *runner) read(ctx context.Context, a *cmdutil.App, c *client.Client, pas
 	restore := func(earlier resolve.Answer) (err error) {
 		if r.template == nil {
 			names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(earlier.Names, r.only))))
-			if e, err = r.namespaceFile(ctx, a, c, names, nil); err != nil {
+			if e, err = r.namespaceFile(ctx, a, c, names); err != nil {
 				return err
 			}
 		}
 		return run.Restore(e, r.allow, earlier)
 	}
-	if passed == nil {
-		err = r.fallback.Read(ctx, fetch, restore)
-	} else {
+	if isRunning {
 		err = r.fallback.Renew(ctx, fetch)
+	} else {
+		err = r.fallback.Read(ctx, fetch, restore)
 	}
 	return e, err
 }
@@ -257,7 +262,7 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 	for _, name := range r.credentials.Withhold(r.allow) {
 		a.Note("note: the program does not get %s, which has dsvctl's token: --allow %[1]s passes it on", name)
 	}
-	e, err := r.read(ctx, a, c, nil)
+	e, err := r.read(ctx, a, c, false)
 	if err != nil {
 		return err
 	}
@@ -299,17 +304,15 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 
 // follower keeps the supply of e current.
 func (r *runner) follower(a *cmdutil.App, c *client.Client, e *resolve.File, first run.Inputs, dir string) *run.Follower[run.Inputs] {
-	passed := e // the last file whose values the program has got
 	read := func(ctx context.Context, notes io.Writer) (run.Inputs, error) {
 		a := a.WithStderr(notes)
-		now, err := r.read(ctx, a, c, passed)
+		now, err := r.read(ctx, a, c, true)
 		if err != nil {
 			return run.Inputs{}, secretio.WithOutcome(err, notRestarted)
 		}
 		sources := now.Sources(now.References())
 		next, err := run.BuildInputs(a.Note, now, dir)
 		if err = cmp.Or(next.CheckAfter(first), err, r.credentials.Check(next, r.allow)); err == nil {
-			passed = now
 			r.inUse = sources
 		}
 		return next, secretio.WithOutcome(err, notRestarted)

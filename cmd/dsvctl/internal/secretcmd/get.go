@@ -116,7 +116,9 @@ func (o *getOptions) cutVersion(cmd *cobra.Command, arg string) (name string, er
 
 func printFound(a *cmdutil.App, found dsv.Found) error {
 	value := found.Value.Reveal()
-	secretio.WarnOfOutput(a, nil)
+	if err := secretio.KeepPrivate(a, nil); err != nil {
+		return err
+	}
 	if a.Settings.Output != "table" {
 		return a.Print(struct {
 			dsv.Found

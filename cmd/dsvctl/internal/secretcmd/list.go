@@ -24,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/cli/protection"
 )
 
 type listOptions struct {
@@ -42,7 +43,8 @@ func secretList(a *cmdutil.App) *cobra.Command {
 		ValidArgsFunction: complete.Keys(a),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
-search all namespaces that the token may list.
+search all namespaces that the token may list. If protected secrets are left
+out, the exit code is 6.
 
 In an environment of a project, or with -n A,B, each key is listed with the last
 layer that has it.
@@ -82,6 +84,9 @@ name it and exit with code 6.
 			return !match || !selectors.Matches(n.Labels.Map())
 		})
 		names, err = flags.onlyExposed(cmd.Context(), a, c, names)
+		if err == nil {
+			err = flags.checkComplete(cmd.Context(), a, c)
+		}
 		if _, incomplete := errors.AsType[exit.Error](err); err != nil && !incomplete {
 			return err
 		}
@@ -116,6 +121,19 @@ name it and exit with code 6.
 	flags.ConsistencyFlag(cmd)
 	flags.TakesNamedLayers(a, cmd)
 	return cmd
+}
+
+// checkComplete returns the exit code for a list that lacks protected secrets, which lookup.Names has named.
+func (o *listOptions) checkComplete(ctx context.Context, a *cmdutil.App, c *client.Client) error {
+	if !o.recursive {
+		return nil
+	}
+	trees := append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(a.Settings.Namespace, "/"))
+	err := protection.CheckNoneHidden(ctx, c, trees...)
+	if dsv.CodeOf(err) == dsv.CodeProtected {
+		return exit.Error(exit.Degraded)
+	}
+	return err
 }
 
 // searchOf reads the arguments of secret list. The text may also follow the colon without a blank.

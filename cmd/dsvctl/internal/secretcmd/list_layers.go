@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/resolve"
 )
 
@@ -55,9 +56,9 @@ func (o *listOptions) throughLayers(ctx context.Context, a *cmdutil.App, c *clie
 			} else {
 				removed[name] = true
 			}
-		}
-		if !filter.Deleted && filter.ExpiresBy.IsZero() {
-			lookup.OnlyLive(a, all) // It names the expired ones, which hide a lower layer.
+			if n.Deleted && !n.Expires.IsZero() && !filter.Deleted && filter.ExpiresBy.IsZero() { // It hides a lower layer.
+				a.Note("WARNING: %s:%s is left out: it expired at %s", n.Namespace, n.Key, output.FormatTime(n.Expires))
+			}
 		}
 	}
 	slices.SortStableFunc(names, func(a, b dsv.Name) int { return strings.Compare(a.Key, b.Key) })

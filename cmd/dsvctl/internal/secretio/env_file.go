@@ -19,6 +19,7 @@ import (
 type EnvOptions struct {
 	InputOptions
 	ReadOptions
+	Except []string // the keys or patterns that NamespaceFile leaves out
 }
 
 // ReadEnv reads FILE or - and refuses it with all its faults.

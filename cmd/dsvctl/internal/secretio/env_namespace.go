@@ -3,6 +3,7 @@ package secretio
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -10,9 +11,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/lookup"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/resolve"
+	"github.com/dsvault/dsv/internal/cli/transfer"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -35,30 +35,16 @@ func (o *EnvOptions) RunFile(ctx context.Context, a *cmdutil.App, c *client.Clie
 	return e, e.CheckStored()
 }
 
-// NamespaceFile builds a .env file with a secret() for each key of the namespace.
-func (o *EnvOptions) NamespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client) (*resolve.File, error) {
-	return o.NamespaceFileAfter(ctx, a, c, nil, nil)
-}
-
-// NamespaceFileAfter is NamespaceFile for the keys in only, unless that is empty.
-// before is the earlier such file with whose values a program runs, or nil. Those of its
-// secrets that have expired stay in the file, whose read then fails, so that the program is not restarted without them.
-func (o *EnvOptions) NamespaceFileAfter(
-	ctx context.Context, a *cmdutil.App, c *client.Client, only []string, before *resolve.File,
-) (*resolve.File, error) {
-	inUse := map[string]bool{}
-	if before != nil {
-		for _, r := range before.Parsed.References() {
-			inUse[r.Key.String()] = true
-		}
-	}
+// NamespaceFile builds a .env file with a secret() for each key of the namespace, or for those in only. A secret that
+// has expired is among them unless Except names it, so a read of the file fails as that of any template does.
+func (o *EnvOptions) NamespaceFile(ctx context.Context, a *cmdutil.App, c *client.Client, only ...string) (*resolve.File, error) {
 	ns, err := a.Namespace()
 	if err != nil {
 		return nil, err
 	}
 	names := only
 	if len(names) == 0 {
-		if names, err = o.variableNames(ctx, a, c, append(slices.Clip(o.Fallbacks), ns), inUse); err != nil {
+		if names, err = o.variableNames(ctx, a, c, ns); err != nil {
 			return nil, err
 		}
 	}
@@ -89,40 +75,41 @@ func noVariable(key string) string {
 	return fmt.Sprintf("%s is not a valid variable name; in a .env file, write NAME=secret(%[1]s)", key)
 }
 
-// variableNames lists the keys of the namespaces that can name a variable. Of expired secrets, it lists those in inUse.
-func (o *EnvOptions) variableNames(
-	ctx context.Context, a *cmdutil.App, c *client.Client, spaces []dsv.Namespace, inUse map[string]bool,
-) ([]string, error) {
-	var names []string
-	var listed [][]dsv.Name
-	for _, ns := range spaces {
-		all, err := lookup.Names(ctx, a, c, ns.String(), false, o.listOptions())
-		if dsv.CodeOf(err) == dsv.CodeDenied {
-			a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
-		}
-		if err != nil {
-			return nil, err
-		}
-		for i, n := range all {
-			all[i].Deleted = n.Deleted && (n.Expires.IsZero() || !inUse[n.Key])
-		}
-		listed = append(listed, all)
+// variableNames lists the keys of a namespace and its fallbacks that can name a variable.
+func (o *EnvOptions) variableNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace) ([]string, error) {
+	l, err := o.list(ctx, a, c, o.layersOf(ns.String()), false)
+	if dsv.CodeOf(err) == dsv.CodeDenied {
+		a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 	}
-	for _, name := range o.mayHaveValue(a, lists.Map(spaces, dsv.Namespace.String), listed) {
-		if strings.Contains(name, "%") {
+	if err != nil {
+		return nil, err
+	}
+	// Deleted secrets count as matches, so that a program still starts after the one that it has left out is deleted.
+	listed, err := transfer.Selection{Except: o.Except}.Filter(ns.String(), slices.Sorted(maps.Keys(l.counts)))
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, name := range listed {
+		switch {
+		case !l.counts[name]:
+		case strings.Contains(name, "%"):
 			a.Note("left out: %s", noVariable(name))
-			continue
+		default:
+			names = append(names, name)
 		}
-		names = append(names, name)
 	}
 	if o.At.IsZero() {
 		return names, nil
 	}
-	return o.existingAtTime(ctx, a, c, spaces[len(spaces)-1], names)
+	if err := l.checkNoneExpired(names); err != nil {
+		return nil, err
+	}
+	return o.existingAtTime(ctx, c, ns, names)
 }
 
 // existingAtTime drops the keys that no layer had at the time of --at.
-func (o *EnvOptions) existingAtTime(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace, names []string) ([]string, error) {
+func (o *EnvOptions) existingAtTime(ctx context.Context, c *client.Client, ns dsv.Namespace, names []string) ([]string, error) {
 	keys := KeysAmong(names)
 	found, err := o.Locate(ctx, c, ns, keys)
 	if err != nil {
@@ -132,7 +119,7 @@ func (o *EnvOptions) existingAtTime(ctx context.Context, a *cmdutil.App, c *clie
 	for _, key := range keys {
 		if at := found[key]; !at.Layer.IsZero() {
 			existing = append(existing, key.String())
-		} else if err := o.checkLeftOut(a, at.Overrides); err != nil {
+		} else if err := resolve.CheckNoneLost(at.Overrides...); err != nil {
 			return nil, err
 		}
 	}

@@ -65,25 +65,34 @@ func WriteOut(ctx context.Context, a *cmdutil.App, out *OutFlags, text []byte) e
 	if err != nil {
 		return err
 	}
-	WarnOfOutput(a, file)
+	if err := KeepPrivate(a, file); err != nil {
+		return err
+	}
 	if file == nil {
 		return a.Write(text)
 	}
 	return file.Commit(text)
 }
 
-// WarnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
-func WarnOfOutput(a *cmdutil.App, file *outfile.File) {
+// KeepPrivate closes a file to others before it gets secrets, if a shell has opened it. file is nil for standard output.
+// A runner of GitHub Actions reads its own files, possibly as another user.
+func KeepPrivate(a *cmdutil.App, file *outfile.File) error {
 	f, open := a.Stdout.(*os.File)
 	if file != nil {
 		f, open = file.Stream(), file.Stream() != nil
 	}
-	if open && a.Getenv("GITHUB_ACTIONS") != "true" {
-		if outfile.OthersCanRead(f) {
-			a.Note("WARNING: the values go to a file that others can read. To get a private file, use --out FILE, or give export a FILE")
-		}
+	if !open || a.Getenv("GITHUB_ACTIONS") == "true" || !outfile.OthersCanRead(f) {
+		return nil
 	}
+	if err := f.Chmod(0o600); err != nil || outfile.OthersCanRead(f) {
+		return cmdutil.Usage("the values would go to a file that others can read: use --out FILE, or give export a FILE")
+	}
+	a.Note("note: the values go to a file that others could read, so it is made private")
+	return nil
 }
+
+// AllowUsage is the usage of --allow for a command that writes variables.
+const AllowUsage = "also write these variables, although they can make programs run other code (like NODE_OPTIONS)"
 
 // NoteAmbiguousLines names the lines that not every program reads alike.
 func NoteAmbiguousLines(a *cmdutil.App, rendered []byte) {

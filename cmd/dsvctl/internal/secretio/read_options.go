@@ -20,10 +20,9 @@ import (
 type ReadOptions struct {
 	At          cmdutil.Instant
 	Consistency dsv.Consistency
-	Fallbacks   []dsv.Namespace   // see TakesLayers
-	Pinned      bool              // as in resolve.Options
-	Origins     map[string]string // the layer of each name that ReadNames has read
-	warned      sync.Once         // see Get
+	Fallbacks   []dsv.Namespace // see TakesLayers
+	Pinned      bool            // as in resolve.Options
+	warned      sync.Once       // see Get
 }
 
 // ConsistencyFlag adds --consistency to a command that reads.

@@ -55,7 +55,9 @@ it. Child tokens cannot be listed.`,
 			Text string `json:"token,omitempty"`
 			File string `json:"file,omitempty"`
 		}{Login: child, File: out}
-		secretio.WarnOfOutput(a, file)
+		if err := secretio.KeepPrivate(a, file); err != nil {
+			return err
+		}
 		if file == nil {
 			v.Text = string(child.Token.Reveal())
 		} else if err := commitToken(file, child.Token); err != nil {

@@ -98,11 +98,14 @@ token for one prefix:
 		}
 		text := textOf()
 		defer text.Wipe()
-		secretio.WarnOfOutput(a, file)
-		if file == nil {
+		switch err = secretio.KeepPrivate(a, file); {
+		case err != nil:
+		case file == nil:
 			err = printNewToken(a, t.ID, r, text, out)
-		} else if err = commitToken(file, text); err == nil {
-			return printNewToken(a, t.ID, r, text, out)
+		default:
+			if err = commitToken(file, text); err == nil {
+				return printNewToken(a, t.ID, r, text, out)
+			}
 		}
 		if err != nil {
 			a.Note("the token was created, but could not be written out; revoke it: dsvctl token revoke %s", t.ID)

@@ -31,7 +31,8 @@ func NewCopy(a *cmdutil.App) *cobra.Command {
 		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace or environment", Args: cmdutil.Args(2, 2), ValidArgsFunction: complete.Keys(a),
 		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
 (NS: with the colon). The history is not copied: dsvctl secret move takes it
-along. An interrupted run can be repeated.
+along. A namespace is read as of one moment, and an interrupted run can be
+repeated.
 
 In a project, FROM and TO can be the names of environments. Their values are
 compared through their layers, and those that differ go to the last layer of TO.
@@ -115,23 +116,25 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 }
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, from, to string) error {
-	names, err := o.SelectNames(ctx, a, c, from, o.recursive, o.chosen)
-	if err != nil {
-		return err
-	}
 	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.Note}
-	names, kept, err := o.leaveExisting(ctx, a, target, names)
+	got, kept, err := o.readNamespace(ctx, place{a, c, from}, a, target)
 	if err != nil {
 		return err
 	}
-	all, attrs, err := o.ReadNames(ctx, a, c, from, names)
-	if err != nil {
-		return err
+	return o.storeConfirmed(ctx, a, target, from, got.Values(), got.Attributes(), kept)
+}
+
+// readNamespace reads what is to be copied to the target of the app to, and returns rows for what --missing leaves alone.
+func (o *copyOptions) readNamespace(
+	ctx context.Context, from place, to *cmdutil.App, target transfer.Target,
+) (_ secretio.Snapshot, kept []dsv.Reference, _ error) {
+	source := secretio.Source{Namespace: from.ns, Recursive: o.recursive, Chosen: o.chosen}
+	source.Narrow = func(names []string) (missing []string, err error) {
+		missing, kept, err = o.leaveExisting(ctx, to, target, names)
+		return missing, err
 	}
-	if len(all)+len(kept) == 0 {
-		return o.NothingIn(from)
-	}
-	return o.storeConfirmed(ctx, a, target, from, all, attrs, kept)
+	got, err := o.ReadAll(ctx, from.app, from.client, source)
+	return got, kept, err
 }
 
 // leaveExisting applies --missing: see [transfer.Target.Missing]. A named environment also has what its lower layers give.

@@ -11,10 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/outfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/cli/transfer"
@@ -27,10 +29,13 @@ type exportOptions struct {
 	withMetadata bool
 	format       string
 	chosen       transfer.Selection
+	allow        []string
 }
 
 // shellExport is the format for eval. It has a name of its own, since programs parse the lines of sh.
 const shellExport = "sh:export"
+
+const notExported = "nothing was exported"
 
 // NewExport returns the command dsvctl secret export.
 func NewExport(a *cmdutil.App) *cobra.Command {
@@ -43,8 +48,16 @@ secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
 output, or YAML with -o yaml. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
---format writes any format of dsvctl env render, whatever the file's name. The
-format sh:export is sh with a last line that exports all names, for eval.
+--format writes any format of dsvctl env render, whatever the file's name.
+Variables that can make a program run other code, like LD_PRELOAD, are refused
+unless --allow names them.
+
+The format sh:export is sh with a last line that exports all names. Load it so:
+  secrets=$(dsvctl secret export --format sh:export -) || exit
+  eval "$secrets"
+
+Each namespace is read as of one moment. Nothing is written while one of its
+secrets has expired, unless --only or --except leaves that one out.
 
 In an environment of a project, or with -n A,B, each secret comes from the last
 layer that has it.
@@ -70,11 +83,11 @@ An export is not a backup: it has no history and is not encrypted.`,
 		case !isFolder && !asYAML && format != "json":
 			return o.exportVariables(cmd.Context(), a, c, to, format)
 		}
-		all, attrs, err := o.ReadChosen(cmd.Context(), a, c, a.Settings.Namespace, o.recursive, o.chosen)
+		got, err := o.read(cmd.Context(), a, c, nil)
 		if err != nil {
 			return err
 		}
-		secretio.NoteOrigins(a, o.Origins)
+		all, attrs := got.Values(), got.Attributes()
 		if dated := all.CountDated(attrs); dated > 0 && !o.withMetadata {
 			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Pluralize(dated, "secret"))
 		}
@@ -102,10 +115,34 @@ An export is not a backup: it has no history and is not encrypted.`,
 	cmd.Flags().StringVar(&o.format, "format", "", "env, or a format such as docker, sh or json (default: by the file's name)")
 	complete.Words(cmd, "format", append(dotenv.Dialects(), "env", shellExport)...)
 	secretio.SelectionFlags(cmd, &o.chosen)
+	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, secretio.AllowUsage)
 	o.AtFlag(cmd, "use the values as they were at this time")
 	o.ConsistencyFlag(cmd)
 	o.TakesLayers(a, cmd)
 	return cmd
+}
+
+// StopShell makes the output of a failed export in the format sh:export fail too, since eval ignores the exit code of the
+// command that made its text. The expansion ends a script, and leaves an interactive shell open.
+func StopShell(a *cmdutil.App, failed *cobra.Command) {
+	format := failed.Flags().Lookup("format")
+	if failed.Name() == "export" && format != nil && format.Value.String() == shellExport && slices.Contains(failed.Flags().Args(), "-") {
+		_ = a.Write([]byte(`: "${DSV_EXPORT_FAILED?no secret was loaded}"` + "\n")) // The command has an error already.
+	}
+}
+
+// read returns the secrets to export. narrow is as in [secretio.Source].
+func (o *exportOptions) read(ctx context.Context, a *cmdutil.App, c *client.Client, narrow func([]string) ([]string, error)) (secretio.Snapshot, error) {
+	got, err := o.ReadAll(ctx, a, c, secretio.Source{Namespace: a.Settings.Namespace, Recursive: o.recursive, Chosen: o.chosen, Narrow: narrow})
+	if err != nil {
+		return nil, secretio.WithOutcome(err, notExported)
+	}
+	if faults := got.WrappedFaults(); len(faults) > 0 && !o.withMetadata {
+		const outcome = notExported + ". To keep such objects for an import, give --with-metadata"
+		return nil, secretio.WithOutcome(dotenv.Refusal(cmp.Or(a.Settings.Namespace, "/"), faults), outcome)
+	}
+	secretio.NoteOrigins(a, got.Origins())
+	return got, nil
 }
 
 // exportFormatOf returns the format that the name of a file stands for, or "". printed is the value of -o.
@@ -135,11 +172,19 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 	if o.recursive {
 		return cmdutil.Usage("a file of variables cannot hold sub-namespaces: leave out --recursive, or join namespaces with -n A,B")
 	}
-	all, _, err := o.ReadChosen(ctx, a, c, a.Settings.Namespace, false, o.chosen)
+	got, err := o.read(ctx, a, c, func(names []string) ([]string, error) {
+		faults := lists.FilterMap(names, func(name string) (dsv.Fault, bool) {
+			return dotenv.LoaderFault(0, name), dialect.IsLoader(name) && !slices.Contains(o.allow, name)
+		})
+		if len(faults) > 0 {
+			return nil, dotenv.Refusal(a.Settings.Namespace, faults)
+		}
+		return names, nil
+	})
 	if err != nil {
 		return err
 	}
-	secretio.NoteOrigins(a, o.Origins)
+	all := got.Values()
 	text, err := encode(all)
 	if err != nil {
 		return err
@@ -159,7 +204,9 @@ func writeExport(ctx context.Context, a *cmdutil.App, to string, text []byte, se
 	if err != nil {
 		return err
 	}
-	secretio.WarnOfOutput(a, file)
+	if err := secretio.KeepPrivate(a, file); err != nil {
+		return err
+	}
 	a.Note("exporting %s", output.Pluralize(secrets, "secret"))
 	if err := file.Commit(text); err != nil || to == "-" {
 		return err

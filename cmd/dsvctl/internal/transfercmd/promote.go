@@ -46,54 +46,65 @@ func (o *copyOptions) promote(cmd *cobra.Command, a *cmdutil.App, c *client.Clie
 	if err != nil {
 		return err
 	}
-	from, names, err := o.sourceOf(cmd, a, c, fromArg)
+	from, key, err := o.sourceOf(cmd, a, c, fromArg)
 	if err != nil {
 		return err
 	}
 	target := transfer.Target{Client: to.client, Namespace: to.ns, CopiedFrom: from.ns, Update: o.update, Selects: true, Note: a.Note}
-	names, kept, err := o.leaveExisting(ctx, to.app, target, names)
+	var got secretio.Snapshot
+	var kept []dsv.Reference
+	if key.IsZero() {
+		got, kept, err = o.readNamespace(ctx, from, to.app, target)
+	} else {
+		got, kept, err = o.readSecret(ctx, from, key, to.app, target)
+	}
 	if err != nil {
 		return err
 	}
-	all, attrs, err := o.ReadNames(ctx, from.app, from.client, from.ns, names)
-	if err != nil {
-		return err
-	}
-	if len(all)+len(kept) == 0 {
-		return o.NothingIn(from.ns)
-	}
+	all := got.Values()
 	target.Source = from.client
-	target.Origins = o.Origins
+	target.Origins = got.Origins()
 	same, err := o.compareInherited(ctx, to.app, target, fromArg, all)
 	if err != nil {
 		return err
 	}
-	return o.storeConfirmed(ctx, to.app, target, fromArg, all, attrs, append(kept, same...))
+	return o.storeConfirmed(ctx, to.app, target, fromArg, all, got.Attributes(), append(kept, same...))
 }
 
-// sourceOf returns the place of FROM and the names to copy, and sets the fallbacks to its layers.
-func (o *copyOptions) sourceOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, arg string) (from place, names []string, err error) {
+// readSecret is readNamespace for one key.
+func (o *copyOptions) readSecret(
+	ctx context.Context, from place, key dsv.Key, to *cmdutil.App, target transfer.Target,
+) (secretio.Snapshot, []dsv.Reference, error) {
+	missing, kept, err := o.leaveExisting(ctx, to, target, []string{key.String()})
+	if err != nil || len(missing) == 0 {
+		return nil, kept, err
+	}
+	p, err := transfer.ResolveName(from.ns, key.String())
+	if err != nil {
+		return nil, nil, err
+	}
+	found, err := o.Get(ctx, from.app, from.client, p, 0)
+	found.Namespace = from.ns
+	return secretio.Snapshot{key.String(): found}, nil, err
+}
+
+// sourceOf returns the place of FROM, and its key if it is one secret. It sets the fallbacks to its layers.
+func (o *copyOptions) sourceOf(cmd *cobra.Command, a *cmdutil.App, c *client.Client, arg string) (from place, _ dsv.Key, err error) {
 	if !a.IsEnvironment(arg) && !strings.HasSuffix(arg, ":") {
 		return o.singleSource(cmd, a, c, arg)
 	}
 	if err := secretio.RefuseEmptyLists(cmd); err != nil {
-		return from, nil, err
-	}
-	if from, err = placeOf(a, c, arg); err != nil {
-		return from, nil, err
+		return from, dsv.Key{}, err
 	}
 	o.Fallbacks = nil
-	if a.IsEnvironment(arg) {
-		if err := o.UseLayers(from.app); err != nil {
-			return from, nil, err
-		}
+	if from, err = placeOf(a, c, arg); err == nil && a.IsEnvironment(arg) {
+		err = o.UseLayers(from.app)
 	}
-	names, err = o.SelectNames(cmd.Context(), from.app, from.client, from.ns, false, o.chosen)
-	return from, names, err
+	return from, dsv.Key{}, err
 }
 
 // singleSource is sourceOf for [NS:]KEY.
-func (o *copyOptions) singleSource(cmd *cobra.Command, a *cmdutil.App, c *client.Client, arg string) (place, []string, error) {
+func (o *copyOptions) singleSource(cmd *cobra.Command, a *cmdutil.App, c *client.Client, arg string) (place, dsv.Key, error) {
 	p, err := o.Path(cmd.Context(), a, c, arg)
 	if err == nil {
 		_, err = c.Head(cmd.Context(), p, &dsv.ReadOptions{At: o.At.Time})
@@ -103,11 +114,11 @@ func (o *copyOptions) singleSource(cmd *cobra.Command, a *cmdutil.App, c *client
 		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, arg+" is neither a secret nor one of the environments "+known)
 	}
 	if err != nil {
-		return place{}, nil, err
+		return place{}, dsv.Key{}, err
 	}
 	o.Fallbacks = nil
 	err = cmdutil.RefuseFlags(cmd, "is for a whole environment or namespace", "only", "except")
-	return place{a, c, p.NS.String()}, []string{p.Key.String()}, err
+	return place{a, c, p.NS.String()}, p.Key, err
 }
 
 // inheritedBy returns the secrets of lower layers from which a named environment takes some of the names. The target

@@ -165,9 +165,14 @@ function doubt({ namespace, key, labels = {}, stolen }, target) {
   return target.names.get(key)?.version ? "It was deleted or has expired in the target." : "";
 }
 
-/** Nothing renews a copy, so it must not have the label that delays its alert. @param {Name} name */
+/**
+ * Nothing renews a copy, so it must not have the label that delays its alert. Only the target's owner may allow a name
+ * such as LD_PRELOAD there.
+ * @param {Name} name
+ */
 function copiedLabels({ labels = {} }) {
-  return Object.fromEntries(Object.entries(labels).filter(([name]) => name !== RENEWED_BY));
+  const dropped = [RENEWED_BY, "dsv.allow-loader"];
+  return Object.fromEntries(Object.entries(labels).filter(([name]) => !dropped.includes(name)));
 }
 
 /** @param {Found} found @param {Limits} limits of the target @returns {Operation} */

@@ -32,6 +32,16 @@ export function matches({ key, labels = {} }, wanted) {
 /** @param {Name} name */
 const readable = ({ namespace, key, deleted }) => !deleted && may("read", namespace, key);
 
+/** An expired secret counts, so that a download or a copy does not silently lack it. @param {Name} name */
+const transferable = (name) => readable({ ...name, deleted: name.deleted && !name.expires });
+
+/** @param {(chosen: Name[]) => unknown} run @returns {(chosen: Name[]) => unknown} */
+const unlessExpired = (run) => (chosen) => {
+  const expired = chosen.find((name) => name.deleted);
+  if (!expired) return run(chosen);
+  return toast(`${showName(expired.key)} has expired. Store a new value, delete it, or deselect it.`, "bad");
+};
+
 /** @param {Name} name */
 const deletable = ({ namespace, key, deleted }) => !deleted && may("delete", namespace, key);
 
@@ -61,8 +71,8 @@ export function secretList(namespace, source, ifEmpty, signal) {
   body.onpaste = paste;
   const selection = rowSelection([
     { text: "Reveal", applies: readable, run: reveal },
-    { text: "Copy to…", applies: (name) => readable(name) && may("create"), run: copy },
-    { text: "Download", applies: readable, run: (chosen) => openDownload(namespace, chosen, signal) },
+    { text: "Copy to…", applies: (name) => transferable(name) && may("create"), run: unlessExpired(copy) },
+    { text: "Download", applies: transferable, run: unlessExpired(download) },
     { text: "Undelete", applies: undeletable, run: (chosen) => undelete(chosen, refresh).then(selection.clear) },
     { text: "Delete", applies: deletable, run: remove, classes: "danger" },
   ]);
@@ -131,6 +141,11 @@ export function secretList(namespace, source, ifEmpty, signal) {
   /** @param {Name[]} chosen */
   function copy(chosen) {
     chooseTarget(namespace, chosen, selection.clear, signal);
+  }
+
+  /** @param {Name[]} chosen */
+  function download(chosen) {
+    openDownload(namespace, chosen, signal);
   }
 
   /** Marks secrets for deletion, which the review then confirms. @param {Name[]} chosen */

@@ -76,6 +76,7 @@ func testMistypedMount(t *testing.T, u user) {
 	u.want(t, "PUT unrecorded/data/before"+anyData, 200, `"warnings":null`)
 	u.want(t, "POST sys/mounts/slip/prod"+version2, 204, "")
 	u.want(t, "PUT slip/prod/data/db"+anyData, 200, `"warnings":null`)
+	u.asking(t, "slip/prud").want(t, "PUT slip/data/db"+anyData, 400, "If you meant one like slip/prod")
 	u.want(t, "PUT slip/data/db"+anyData, 200, "slip:db, which is not in any enabled mount")
 }
 
@@ -140,11 +141,14 @@ func testUnrecordedMountsStayApart(t *testing.T, u user) {
 	}
 	command("two/prod").want(t, "PUT two/data/db"+anyData, 200, warned)
 	command("two/prod").want(t, "PUT two/data/db"+anyData, 200, warned)
-	for _, change := range []string{"PUT two/data/db" + anyData, "DELETE two/data/db", "DELETE two/metadata/db"} {
-		command("two/test").want(t, change, 400, "two/test and two/prod are not enabled mounts")
+	for _, request := range []string{
+		"PUT two/data/db" + anyData, "DELETE two/data/db", "DELETE two/metadata/db", "GET two/data/db", "GET two/data/db?version=1",
+		"GET two/subkeys/db", "GET two/metadata/db", "LIST two/metadata", "SCAN two/metadata", "GET two/data/@all",
+	} {
+		command("two/test").want(t, request, 400, "two/test and two/prod are not enabled mounts")
 	}
 	rollback := command("two/test")
-	rollback.want(t, "GET two/data/db", 200, "two/test is not an enabled mount")
+	rollback.want(t, "GET two/data/db", 400, "two:db")
 	rollback.want(t, "PUT two/data/db"+anyData, 400, "two:db")
 	command("two/prod").want(t, "GET two/data/db", 200, `"version":2`)
 	command("two/prod").want(t, "LIST two/metadata", 200, warned)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/dotenv"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/api"
 	"github.com/dsvault/dsv/internal/server/gateway"
@@ -23,7 +22,7 @@ var errViewIsReadOnly = unsupported(viewName + " shows all secrets of its folder
 func namesView(path dsv.Path) bool { return dsv.Unescape(path.Key.String()) == viewName }
 
 // orView returns a handler that calls view if the request is for the view, and else stored. A stored secret that has the
-// view's name wins until it is purged.
+// view's name hides the view until it is purged. Its fields have passed none of the view's checks, so it is not read.
 func orView(stored, view func(*call) error) func(*call) error {
 	return func(c *call) error {
 		if !namesView(c.Path) {
@@ -35,6 +34,9 @@ func orView(stored, view func(*call) error) func(*call) error {
 			return err
 		case !secret.Exists:
 			return view(c)
+		case !c.Route.Write && c.Gateway.Secrets.RefusesUnsafeReads(c.Path.NS):
+			return invalid("%s is a stored secret, which hides the view of all secrets in its folder: "+
+				"rename it with dsvctl secret move, or purge it", c.Path)
 		}
 		c.warn(c.Path.String() + " is a stored secret, which hides the view of all secrets in its folder.")
 		return stored(c)
@@ -61,13 +63,14 @@ func (c *call) environment(withValues bool) (gateway.Environment, error) {
 	if err != nil {
 		return env, err
 	}
-	const maxNamed = 20
-	for i, key := range env.Expired {
-		if i == maxNamed {
-			c.warn("More secrets are left out because they have expired: see dsvctl secret list.")
-			break
+	for _, secret := range env.Secrets {
+		if err := c.checkOwner(secret.Namespace+":"+secret.Key, secret.Labels); err != nil {
+			request.Wipe(env.Secrets)
+			return gateway.Environment{}, err
 		}
-		c.warn(dsv.Path{NS: c.Path.NS, Key: key}.String() + " is left out, because it has expired.")
+	}
+	for _, objection := range env.Objections {
+		c.warn("After dsvctl log upgrade, this read fails, because " + objection)
 	}
 	return env, nil
 }
@@ -165,13 +168,6 @@ func (c *call) viewEntry(env gateway.Environment) ([]byte, error) {
 		if !isText([]byte(name)) || !isText(value) {
 			return nil, invalid("%s has binary data in its value or its name, so %s cannot give it: "+
 				"store it in base64, or move it to another namespace", path, viewName)
-		}
-		if warning, isWrapped := dotenv.WrappedWarning(secret.Found); isWrapped {
-			c.warn(warning)
-		}
-		if dotenv.MayBecomeLoader(secret.Key) {
-			c.warn(path.String() + " can make programs run other code, or give away their token, if it becomes a variable. " +
-				"Unless that is meant, delete it.")
 		}
 		field := jsonNode{kind: '"', raw: quote(value)}
 		entry.members = append(entry.members, jsonMember{name, field})

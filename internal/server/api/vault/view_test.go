@@ -13,7 +13,10 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/server/api/vault"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -22,7 +25,7 @@ func TestView(t *testing.T) {
 	u := startCluster(t)
 	for name, test := range map[string]func(*testing.T, user){
 		"fields":       testViewFields,
-		"loaders":      testViewNamesLoaders,
+		"loaders":      testViewRefusesLoaders,
 		"versions":     testViewVersions,
 		"rights":       testViewRights,
 		"all or none":  testViewGivesAllOrNone,
@@ -31,6 +34,19 @@ func TestView(t *testing.T) {
 		"one snapshot": testViewIsOneSnapshot,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, u) })
+	}
+}
+
+// The answers of a running cluster change only when its operator raises the level.
+func TestViewOnlyWarnsBelowItsLevel(t *testing.T) {
+	c := core.New(t, core.Options{Level: 8})
+	if _, err := c.Nodes[0].Put(apitest.MustPath(t, "old", "LD_PRELOAD"), "x"); err != nil {
+		t.Fatal(err)
+	}
+	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
+	r := apitest.Call(t, n, "GET", "/v1/old/data/@all", string(c.Token.Reveal()), "")
+	if r.StatusCode != 200 || !strings.Contains(r.Text, "this read fails, because old:LD_PRELOAD") {
+		t.Errorf("%d %s", r.StatusCode, r.Text)
 	}
 }
 
@@ -74,7 +90,9 @@ func testViewFields(t *testing.T, u user) {
 	u.want(t, "GET shop/subkeys/prod/@all", 200, `"subkeys":{"A":null,"EMPTY":null,"db":null,"my key":null}`)
 	u.want(t, "GET shop/data/prod/@all", 200, `"warnings":null`)
 	u.want(t, `PUT shop/data/prod/PW {"data":{"value":"x"}}`, 200, "")
-	u.want(t, "GET shop/data/prod/@all", 200, "dsvctl secret get shop/prod:PW --field value")
+	u.want(t, "GET shop/data/prod/@all", 400, "dsvctl secret get shop/prod:PW --field value")
+	u.store(t, "shop/prod", "PW", `{"value":"x"}`) // Without the mark as JSON, it is meant as it stands.
+	u.want(t, "GET shop/data/prod/@all", 200, `"PW":"{\"value\":\"x\"}"`)
 
 	u.want(t, `POST sys/mounts/classic {"type":"kv","config":{"default_lease_ttl":60}}`, 204, "")
 	u.store(t, "classic/prod", "A", "a", "ttl", "5")
@@ -83,14 +101,25 @@ func testViewFields(t *testing.T, u user) {
 	u.want(t, "DELETE classic/prod/@all", 405, "cannot be changed")
 }
 
-func testViewNamesLoaders(t *testing.T, u user) {
+func testViewRefusesLoaders(t *testing.T, u user) {
 	u.store(t, "load", "LD_PRELOAD", "x", "node_options", "x", "pa-th", "x", "ComSpec", "x", "DB_PATH", "x")
-	body := u.want(t, "GET load/data/@all", 200, `"LD_PRELOAD":"x"`)
+	body := u.want(t, "GET load/data/@all", 400, "dsvctl secret label load:LD_PRELOAD dsv.allow-loader=true")
 	for key, want := range map[string]bool{"LD_PRELOAD": true, "node_options": true, "pa-th": true, "ComSpec": true, "DB_PATH": false} {
 		if named := strings.Contains(body, "load:"+key+" can make programs run other code"); named != want {
 			t.Errorf("%s is named: %v, in %s", key, named, body)
 		}
 	}
+
+	const allow = `PATCH allowed/metadata/NODE_OPTIONS {"custom_metadata":{"dsv.allow-loader":"true"}}`
+	writer := u.limited(t, "allowed", auth.AllVerbs&^auth.Destroy)
+	u.store(t, "allowed", "NODE_OPTIONS", "x")
+	writer.want(t, allow, 403, "the label dsv.allow-loader")
+	u.want(t, "GET allowed/data/@all", 400, "allowed:NODE_OPTIONS")
+	u.want(t, allow, 204, "")
+	writer.want(t, `PUT allowed/data/NODE_OPTIONS {"data":{"value":"y"}}`, 200, "")
+	writer.want(t, "GET allowed/data/@all", 200, `"NODE_OPTIONS":"y"`)
+	writer.want(t, `PATCH allowed/metadata/NODE_OPTIONS {"custom_metadata":{"dsv.allow-loader":null}}`, 204, "")
+	u.want(t, "GET allowed/data/@all", 400, "allowed:NODE_OPTIONS")
 }
 
 func testViewVersions(t *testing.T, u user) {
@@ -122,12 +151,10 @@ func testViewVersions(t *testing.T, u user) {
 	expires := time.Now().Add(time.Second)
 	_, err := u.native.Put(t.Context(), apitest.MustPath(t, "ver", "SHORT"), dsv.SecretOf([]byte("s")), &client.WriteOptions{Expires: expires})
 	check(t, err)
-	if fields, version := u.view(t, view); fields["SHORT"] != "" {
-		last = version
-		time.Sleep(time.Until(expires))
-		changed("an expiry")
-	}
-	u.want(t, "GET "+view, 200, "ver:SHORT is left out, because it has expired")
+	time.Sleep(time.Until(expires))
+	u.want(t, "GET "+view, 400, "ver:SHORT has expired")
+	u.want(t, "GET ver/metadata/@all", 400, "ver:SHORT has expired")
+	u.want(t, "DELETE ver/data/SHORT", 204, "")
 
 	u.want(t, `PUT ver/metadata/B {"custom_metadata":{"a":"b"}}`, 204, "")
 	u.store(t, "ver/below", "A", "1")
@@ -214,11 +241,11 @@ func testViewIsReadOnly(t *testing.T, u user) {
 	u.want(t, "LIST ro/metadata", 200, `"keys":["A"]`)
 
 	u.store(t, "ro", "%40all", "stored")
-	u.at(1).want(t, "GET ro/data/@all", 200, `"data":{"value":"stored"}`)
-	u.limited(t, "ro", auth.Read|auth.List).want(t, "GET ro/metadata/@all", 403, "history")
+	u.at(1).want(t, "GET ro/data/@all", 400, "hides the view")
+	u.want(t, "GET ro/metadata/@all", 400, "hides the view")
 	u.at(2).want(t, "PUT ro/data/@all"+anyData, 200, "hides the view")
 	u.want(t, "DELETE ro/data/@all", 200, "")
-	u.want(t, "GET ro/data/@all", 404, `"version":2`)
+	u.want(t, "GET ro/data/@all", 400, "hides the view")
 	u.want(t, "DELETE ro/metadata/@all", 200, "")
 	u.want(t, "GET ro/data/@all", 200, `"data":{"A":"a"}`)
 }
