@@ -34,7 +34,6 @@ var undoable = map[string]string{
 	"role create": "a delete undoes it", "issuer create": "a delete undoes it", "binding create": "a delete undoes it",
 	"issuer update": "another update undoes it", "binding update": "another update undoes it", "token create": "token revoke undoes it",
 	"token revoke": "it must not fail in a leak", "binding delete": "it must not fail in a leak",
-	"secret limits": "another change undoes it", "ns limits": "another change undoes it",
 }
 
 // looksIrreversible reports whether a command asks, or its name or a flag says that it takes something away.

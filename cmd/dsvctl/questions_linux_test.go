@@ -44,7 +44,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 		{"token revoke app", "app\n", "revoked"},
 		{"ns limits a: --max-versions 1", "no\n", "not confirmed"},
 		{"ns limits b: --max-versions 1 -y", "", "max-versions"},
-		{"ns limits b: --max-versions 0", "", "max-versions"},
+		{"ns limits b: --max-versions 0", "b\n", "max-versions"},
 		{"role create c --rule c=reader", "", "created role c"},
 		{"issuer create ci --url ci --keys-file " + cluster.CA, "", "created issuer ci"},
 		{"binding create ci/job --role c --subject job", "", "created binding"},
@@ -112,7 +112,7 @@ func TestTypedCommandsAsk(t *testing.T) {
 	}
 
 	control, tty := pty.Open(t)
-	script := exec.CommandContext(t.Context(), "sh", "-c", `dsvctl secret move a:OLD a:NEW --token-file "$0" && dsvctl token revoke mover; echo "exit $?"`, mover)
+	script := exec.CommandContext(t.Context(), "sh", "-c", `dsvctl role update d --rule f=read && dsvctl token revoke mover; echo "exit $?"`)
 	script.Env = append(env, "PATH="+os.Getenv("PATH"))
 	script.Stdin = tty
 	script.Stdout = tty

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -56,7 +57,11 @@ func (written *sample) writeExtended(t *testing.T, s site, bin string) {
 	ctl("", "secret limits NS:LABELED --max-versions 7 --cas-required")
 	written.values[written.namespace+":LABELED"] = []string{object}
 
-	ctl("", "ns limits NS/limited --max-versions 1 --ttl 90d")
+	limits := "ns limits NS/limited --max-versions 1 --ttl 90d"
+	if bin == release.Tree.Bin(t) { // Some releases lack the flag.
+		limits += " --yes"
+	}
+	ctl("", limits)
 	for _, value := range []string{"one", "two"} {
 		ctl(value, "secret put NS/limited:TRIMMED -")
 		ctl(value, "secret put NS:HIDDEN -")

@@ -14,7 +14,7 @@ var lockedSecrets = []string{"NS/locked:KEPT", "NS/locked/below:KEPT"}
 func (written *sample) writeLock(t *testing.T, s site, bin string) {
 	t.Helper()
 	ctl := written.commands(t, s, bin)
-	ctl("", "ns limits NS/locked --no-destroy --max-versions 1")
+	ctl("", "ns limits NS/locked --no-destroy --max-versions 1 --yes")
 	values := []string{"one", "two"}
 	for _, name := range lockedSecrets {
 		for _, value := range values {
@@ -54,7 +54,7 @@ func (written sample) writeUnderLock(t *testing.T, s site) {
 	if err := readFirst(); err != nil {
 		t.Errorf("after a write under the lock, the first version gives: %v", err)
 	}
-	ctl("", "ns limits NS/locked --no-destroy=false")
+	ctl("", "ns limits NS/locked --no-destroy=false --yes")
 	ctl("four", "secret put "+name+" -")
 	if err := readFirst(); dsv.CodeOf(err) != dsv.CodeDestroyed {
 		t.Errorf("after a write without the lock, the first version gives: %v", err)

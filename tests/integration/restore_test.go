@@ -53,7 +53,7 @@ func TestRestoreOfBackupsUnderTrimmingWrites(t *testing.T) {
 		}))
 		return out
 	}
-	ctl(old.Cluster, "ns", "limits", "app", "--max-versions", "1")
+	ctl(old.Cluster, "ns", "limits", "app", "--max-versions", "1", "--yes")
 	writer, err := old.Client()
 	must(err)
 	next := func(c *counter) error {

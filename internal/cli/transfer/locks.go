@@ -3,14 +3,9 @@ package transfer
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/cli/migrate"
-	"github.com/dsvault/dsv/internal/cli/output"
 )
 
 // locks finds the locked namespaces of a cluster, so that a command can refuse before its first write.
@@ -55,37 +50,4 @@ func (l locks) requireUnlocked(ctx context.Context, secrets []dsv.Path, outcome 
 		return refusal(faults, outcome)
 	}
 	return nil
-}
-
-// CountDueForTrimming counts the versions in and below a namespace that the next write of each secret will destroy.
-func CountDueForTrimming(ctx context.Context, c *client.Client, me *auth.Caller, ns dsv.Namespace, note output.NoteFunc) (int, error) {
-	if err := me.AllowTree(auth.List|auth.History, auth.PrefixOf(ns)); err != nil {
-		return 0, dsv.E(dsv.KindDenied, dsv.CodeDenied, "counting them needs the list and history rights on all of "+ns.String())
-	}
-	listed, err := migrate.Cluster{Client: c, Namespace: ns.String(), Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
-	if err != nil {
-		return 0, err
-	}
-	var total atomic.Int64
-	err = forEach(ctx, note, "counted", len(listed), func(ctx context.Context, i int) error {
-		n, err := trimmedByNextWrite(ctx, c, listed[i].Path)
-		total.Add(int64(n))
-		if dsv.CodeOf(err) == dsv.CodeNotFound { // It was purged meanwhile.
-			return nil
-		}
-		return err
-	})
-	return int(total.Load()), err
-}
-
-func trimmedByNextWrite(ctx context.Context, c *client.Client, p dsv.Path) (int, error) {
-	metadata, err := c.Metadata(ctx, p, nil)
-	keeps := uint64(metadata.Effective.MaxVersions)
-	if err != nil || keeps == 0 || metadata.Effective.NoDestroy || metadata.LastVersion < keeps {
-		return 0, err
-	}
-	history, err := c.History(ctx, p, nil)
-	return lists.Count(history.Versions, func(v dsv.Version) bool {
-		return v.State != dsv.VersionDestroyed && v.Version+keeps <= metadata.LastVersion+1
-	}), err
 }

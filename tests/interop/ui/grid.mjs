@@ -38,7 +38,7 @@ test("the grid shows what is missing, and copies it with its form, dates and lab
   await put("store/dev", { LEASE: "l" }, { metadata: { ttl_seconds: 3600 } });
   await put("store/dev", { DB_PASSWORD: "p" }, { metadata: { labels: { "renewed-by": "dsvctl-rotate" } } });
   ctl("secret delete store/staging:OLD_FLAG");
-  ctl("ns limits store/prod --ttl 2h");
+  ctl("ns limits store/prod --ttl 2h --yes");
   const page = await signedIn(t, "compare");
   const reads = valueReads(page);
   await inspect(page, "applications");

@@ -100,7 +100,8 @@ func parseLabels(notes io.Writer, words []string) (dsv.Labels, error) {
 
 const limitsHelp = `Limits apply from the next write on. If both a secret and its namespaces have
 limits, the highest --max-versions and the shortest --ttl win. Changing
---max-versions needs the destroy right.`
+--max-versions needs the destroy right. If the next writes would then destroy
+versions that exist, the command asks first, and a script must give --yes.`
 
 func secretLimits(a *cmdutil.App) *cobra.Command {
 	cmd := &cobra.Command{
@@ -120,7 +121,7 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 		if changes {
 			a.AnnounceChange(p.NS.String())
 		}
-		if err := confirmTrimming(q, change, p.String(), p.String()); err != nil {
+		if err := confirmLimits(cmd.Context(), q, c, p, change); err != nil {
 			return err
 		}
 		if changes {

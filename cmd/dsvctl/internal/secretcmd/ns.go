@@ -79,7 +79,7 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 				return err
 			}
 		}
-		if err := confirmTrimming(q, change, ns.String(), "each secret in and below "+ns.String()); err != nil {
+		if err := confirmLimits(cmd.Context(), q, c, dsv.Path{NS: ns}, change); err != nil {
 			return err
 		}
 		var l dsv.NamespaceLimits
@@ -92,10 +92,8 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 			return err
 		}
 		noteTrimming(a.Note, change, l.Effective)
-		if *noDestroy {
-			warnOfEmptyLock(cmd.Context(), a.Note, c, ns)
-		} else if change.NoDestroy != nil {
-			reportUnlock(cmd.Context(), a.Note, c, ns, l.LockedBy)
+		if change.NoDestroy != nil && !*noDestroy && l.LockedBy != "" {
+			a.Note("WARNING: %s stays locked, because %s is locked", ns, l.LockedBy)
 		}
 		return a.Print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
 	})
