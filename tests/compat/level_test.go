@@ -60,7 +60,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		token := filepath.Join(t.TempDir(), "token") // No token of 0.2 has the verb import.
 		s.mustCtl(t, bin, "token", "create", "--name", "mover", "--prefix", "/", "--out", token,
 			"--verb", "read,list,history,create,update,delete,destroy,import")
-		s.mustCtl(t, bin, "secret", "move", "first:PARTLY", "moved:PARTLY", "--token-file", token)
+		s.mustCtl(t, bin, "secret", "move", "first:PARTLY", "moved:PARTLY", "--yes", "--token-file", token)
 		c := s.client(t, s.lay.Token(), s.endpoints...)
 		got := readSecret(t, c, "moved", dsv.Name{Key: "PARTLY"}).Values
 		if want := old.content.Secrets["first:PARTLY"].Values; !slices.Equal(got, want) {

@@ -16,7 +16,7 @@ func (written *sample) writeTrails(t *testing.T, s site, bin string) {
 	t.Helper()
 	ctl := written.commands(t, s, bin)
 	ctl("moved", "secret put NS:MOVED -")
-	ctl("", "secret move NS:MOVED NS/new:MOVED")
+	ctl("", "secret move NS:MOVED NS/new:MOVED --yes")
 	written.values[written.namespace+"/new:MOVED"] = []string{"moved"}
 
 	c := s.client(t, s.lay.Token(), s.endpoints...)

@@ -3,11 +3,14 @@ package secretfile
 import (
 	"bytes"
 	"cmp"
+	"path"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/cli/match"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -41,11 +44,28 @@ func (e *encryption) hasValueIn(name string, text []byte) bool {
 	return false
 }
 
-// Guard keeps what another tool has encrypted from being stored as if it were plaintext.
+// Guard keeps another tool's ciphertext, or a reference into another vault, from being stored as if it were the secret.
 type Guard struct {
-	Allow bool                             // store ciphertext anyway
-	Note  func(format string, args ...any) // gets the warnings
+	Allow   bool                             // store all values as they are
+	Allowed []string                         // names or patterns of the values to store as they are
+	Note    func(format string, args ...any) // gets the warnings
 }
+
+// Allows reports whether the user has said that the value of KEY or sub/namespace:KEY is meant as it is.
+func (g Guard) Allows(name string) bool { return g.Allow || g.Names(name) }
+
+// Names reports whether a pattern of Allowed matches a name or its key.
+func (g Guard) Names(name string) bool {
+	key := name[strings.LastIndexByte(name, ':')+1:]
+	return slices.ContainsFunc(g.Allowed, func(pattern string) bool {
+		isName, _ := path.Match(pattern, name) // A malformed pattern allows nothing.
+		isKey, _ := path.Match(pattern, key)
+		return isName || isKey
+	})
+}
+
+// AllowAdvice ends a fault that [Guard.Allows] lifts.
+const AllowAdvice = "If it is meant as it is, name it with --allow"
 
 // CheckFile refuses a file of names and values that is encrypted as a whole. A sops file counts as such, whichever
 // values are chosen: its metadata would be taken for secrets, and a change in place would break its checksum.
@@ -88,21 +108,38 @@ func (e *encryption) refusal(name string) error {
 	return dsv.Invalid("", name+" is encrypted by "+e.tool+", so nothing was stored. Decrypt it first: "+e.decrypt)
 }
 
-// Fault returns why a value of a file must not be stored, or "" if it may be. It warns of a suspicious value.
+// Fault returns why a value of a file must not be stored, or "" if it may be.
 func (g Guard) Fault(name string, value []byte) string {
-	e := encryptionOf(name, value)
-	switch {
-	case e == nil || g.Allow:
-		g.WarnOfPointer(name, value)
-		return ""
-	case e.generalPurpose:
-		g.Warn(name, value)
-		return ""
+	if detail := notTheSecret(name, value); detail != "" && !g.Allows(name) {
+		return detail + ". " + AllowAdvice
 	}
-	return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + "), or give --allow-encrypted"
+	return ""
 }
 
-// ExplainFaults rewrites each fault that is about an encrypted value, to name the encryption as its cause.
+// notTheSecret says why a value, or a field of it, stands for a secret and is not the secret itself. Otherwise it returns "".
+func notTheSecret(name string, value []byte) string {
+	describe := func(e *encryption) string {
+		return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + ")"
+	}
+	if e := encryptionOf(name, value); e != nil {
+		return describe(e)
+	}
+	for _, part := range match.Parts(dsv.SecretOf(textfile.Decode(value))) {
+		var subject string
+		if part.Field != "" {
+			subject = "has a field that "
+			if e := encryptionOf("", part.Text.Reveal()); e != nil {
+				return subject + describe(e)
+			}
+		}
+		if vault := vaultOf(part.Text.Reveal()); vault != "" {
+			return subject + "is only a reference into " + vault + ", which DSV does not follow. Get the secret from there"
+		}
+	}
+	return ""
+}
+
+// ExplainFaults rewrites each fault that is about ciphertext or a reference, to name that as its cause.
 func (g Guard) ExplainFaults(file *dotenv.File, faults []dsv.Fault) []dsv.Fault {
 	values := file.PlainValues()
 	for i, f := range faults {
@@ -111,11 +148,12 @@ func (g Guard) ExplainFaults(file *dotenv.File, faults []dsv.Fault) []dsv.Fault 
 	return faults
 }
 
-// Warn warns if a value that is to be stored is encrypted, or only a reference into another vault.
+// Warn warns if a value that the user has given by itself is encrypted, or only a reference into another vault.
 func (g Guard) Warn(name string, value []byte) {
-	g.WarnOfPointer(name, value)
-	if e := encryptionOf(name, value); e != nil && !g.Allow {
-		g.Note("warning: the value of %s is encrypted by %s, and is taken as it is. For the plaintext, run %s first",
-			name, e.tool, e.decrypt)
+	if detail := notTheSecret(name, value); detail != "" && !g.Allows(name) {
+		g.Note("warning: the value of %s is taken as it is, but %s", name, detail)
 	}
 }
+
+// WarnOfPointer is Warn, for a value from the editor.
+func (g Guard) WarnOfPointer(name string, value []byte) { g.Warn(name, value) }

@@ -16,10 +16,6 @@ type encryption struct {
 	file  func() *regexp.Regexp // matches the beginning of a file that is encrypted as a whole
 	value func() *regexp.Regexp // matches an encrypted value, alone or in a line of a file
 	name  func() *regexp.Regexp // if it is set, value counts only for a secret with such a name
-
-	// generalPurpose means that messages and backups in this format are also secrets in their own right.
-	// Such a value is stored with a warning; only a file of names and values is refused.
-	generalPurpose bool
 }
 
 // valuePattern returns the pattern for a value that begins with expr, alone or after its name.
@@ -73,11 +69,11 @@ var encryptions = []*encryption{
 	{tool: "Sealed Secrets", decrypt: "kubectl get secret NAME -o yaml", mark: "Ag", value: valuePattern(`Ag[A-D]` + b64 + `{700}`)},
 	{tool: "git-crypt", decrypt: "git-crypt unlock", mark: "GITCRYPT", file: lazy.Regexp(`^\x00GITCRYPT\x00`)},
 	{tool: "strongbox", decrypt: "strongbox -decrypt", mark: "STRONGBOX", file: filePattern(`# STRONGBOX ENCRYPTED RESOURCE`)},
-	{tool: "age", decrypt: "age -d -i KEY FILE", generalPurpose: true,
+	{tool: "age", decrypt: "age -d -i KEY FILE",
 		file: filePattern(`age-encryption\.org/v1|YWdlLWVuY3J5cHRpb24ub3JnL3Yx|-----BEGIN AGE ENCRYPTED FILE-----`)},
-	{tool: "PGP", decrypt: "gpg -d FILE", generalPurpose: true, mark: "PGP MESSAGE", file: filePattern(`-----BEGIN PGP MESSAGE-----`)},
-	{tool: "OpenSSL", decrypt: "openssl enc -d", generalPurpose: true, file: filePattern(`Salted__|U2FsdGVkX1`)},
-	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", generalPurpose: true, mark: "gAAAAA", file: filePattern(`gAAAAA[\w-]{90}`)},
+	{tool: "PGP", decrypt: "gpg -d FILE", mark: "PGP MESSAGE", file: filePattern(`-----BEGIN PGP MESSAGE-----`)},
+	{tool: "OpenSSL", decrypt: "openssl enc -d", file: filePattern(`Salted__|U2FsdGVkX1`)},
+	{tool: "Fernet", decrypt: "Fernet(key).decrypt in Python", mark: "gAAAAA", file: filePattern(`gAAAAA[\w-]{90}`)},
 }
 
 // binaryPGP has no magic number, so it is assumed only for a file that should have been text.

@@ -4,10 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
-	"github.com/dsvault/dsv/internal/base/textfile"
-	"github.com/dsvault/dsv/internal/cli/match"
 )
 
 // pointers are the references that a platform replaces by a secret of another vault before a program sees them. The
@@ -50,16 +47,6 @@ const maxPointer = 4096
 // anyOf returns the pattern for a value that is nothing but one of these forms.
 func anyOf(forms ...string) func() *regexp.Regexp {
 	return lazy.Regexp(`^(?i:` + strings.Join(forms, "|") + `)$`)
-}
-
-// WarnOfPointer warns if a value that is to be stored, or a field of it, only says where another vault keeps the secret.
-func (g Guard) WarnOfPointer(name string, value []byte) {
-	for _, part := range match.Parts(dsv.SecretOf(textfile.Decode(value))) {
-		if vault := vaultOf(part.Text.Reveal()); vault != "" {
-			g.Note("warning: the value of %s is only a reference into %s, which DSV does not follow. "+
-				"If programs need the secret itself, get it from there and store that", part.Name(name), vault)
-		}
-	}
 }
 
 // vaultOf returns the vault that a text refers to, or "".

@@ -68,7 +68,7 @@ func property(line string) (f Field, ok bool) {
 	}
 	name, _, nameOK := unescapeJava(line[:end])
 	value, dropped, valueOK := unescapeJava(written)
-	f = Field{Path: pathOf(name), Value: value}
+	f = Field{Path: pathOf(name), Value: value, HasPlaceholder: hasPlaceholder(value)}
 	switch {
 	case isCutPEM(value):
 		f.Fault = `is only the first line of a key: end each of its lines with \n\`
@@ -80,8 +80,6 @@ func property(line string) (f Field, ok bool) {
 		f.Note = "is stored with its # and what follows, as Java reads it; --format env treats that as a comment"
 	case strings.TrimRight(written, javaBlanks) != written:
 		f.Note = "is stored with the spaces at its end, as Java reads it"
-	case placeholder.MatchString(value):
-		f.Note = hasPlaceholder
 	}
 	return f, nameOK && valueOK
 }

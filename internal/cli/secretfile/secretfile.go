@@ -75,7 +75,8 @@ type Field struct {
 	Ambiguity string // how programs disagree about it; Value is as it is written
 	Note      string // what was done to it that the user may not expect
 
-	Attributes Attributes
+	HasPlaceholder bool // a program would put a variable into Value before it is used
+	Attributes     Attributes
 }
 
 // Error says why a file cannot be read.
@@ -226,7 +227,6 @@ const (
 	isList    = "is a list: write its value as one text in quotes, or leave it out with --except"
 	tooDeep   = "objects are nested too deeply"
 
-	hasPlaceholder = "has a placeholder for a variable, which is stored as it is written"
 	tooManyAliases = "the aliases expand to too much data: write the values out"
 )
 

@@ -44,7 +44,9 @@ var (
 	awsEnvelopeMembers = []string{"NextToken", "Errors", "InvalidParameters", "ResponseMetadata"}
 
 	// incompleteMembers are the members of an envelope that indicate that secrets are missing from it.
-	incompleteMembers = []string{"NextToken", "nextLink", "nextPageToken", "Errors", "InvalidParameters", "imports"}
+	incompleteMembers = append([]string{"Errors", "InvalidParameters", "imports"}, pageMembers...)
+	// pageMembers show that another answer follows.
+	pageMembers = []string{"NextToken", "nextLink", "nextPageToken"}
 )
 
 // shapes are tried in this order.

@@ -2,7 +2,6 @@ package secretfile
 
 import (
 	"cmp"
-	"fmt"
 	"hash/crc32"
 	"slices"
 	"strconv"
@@ -134,7 +133,7 @@ func toolOutputsOf(roots []*yaml.Node) (all []*toolOutput) {
 // readToolOutputs reads the secrets of each output. advice is appended to the note that names the tool.
 func (w *walker) readToolOutputs(all []*toolOutput, advice string) {
 	noted := map[string]bool{}
-	for _, a := range all {
+	for i, a := range all {
 		note := "this is what " + a.tool + " prints, so only its secrets are taken" + advice
 		loose := w.format.Syntax() + looseSuffix
 		switch unknown, what := w.firstUnknown(a); {
@@ -152,8 +151,11 @@ func (w *walker) readToolOutputs(all []*toolOutput, advice string) {
 			w.Notes = append(w.Notes, note)
 		}
 		for _, name := range incompleteMembers {
-			if n := lookup(a.envelope, name); isGiven(n) {
-				w.Notes = append(w.Notes, fmt.Sprintf("line %d: %s shows that some secrets are missing from this output, or listed separately", n.Line, name))
+			isContinued := i < len(all)-1 && slices.Contains(pageMembers, name)
+			if n := lookup(a.envelope, name); isGiven(n) && !isContinued && w.format != loose {
+				w.fail(n, name+" shows that some secrets are missing from this output, or listed separately. "+
+					"To import only those that are here, give --format "+string(loose))
+				return
 			}
 		}
 		for _, item := range a.items {
@@ -189,6 +191,7 @@ func (w *walker) item(s *shape, item member, advice string) {
 	case isGiven(plain):
 		f = member{line: item.line, value: plain}.field(nil)
 		f.Note = ""
+		f.HasPlaceholder = false
 		f.Attributes.JSON = s.objects && isJSONObject(f.Value)
 	case isGiven(encoded):
 		f = decoded(member{line: item.line, value: encoded}.field(nil), lookup(item.value, s.checksum))

@@ -129,6 +129,11 @@ func (w *walker) object(object *yaml.Node, path []string) {
 // placeholder is what Rails, Spring, Compose or Ansible replace before a program sees the value.
 var placeholder = regexp.MustCompile(`<%=.*%>|\$\{[\w.]+(:[^}]*)?\}|\{\{ .* \}\}`)
 
+// hasPlaceholder is false for a value of several lines, which is a file in its own right.
+func hasPlaceholder(value string) bool {
+	return placeholder.MatchString(value) && !strings.Contains(strings.TrimSpace(value), "\n")
+}
+
 // field returns the member as a field of the object at path.
 func (m member) field(path []string) Field {
 	f := Field{Line: m.line, Path: append(slices.Clip(path), m.name), Value: m.value.Value}
@@ -139,8 +144,8 @@ func (m member) field(path []string) Field {
 		f.Fault = "has no value: write one in quotes, or leave it out with --except"
 	case !strings.HasPrefix(v.ShortTag(), "!!") || v.Decode(&f.Value) != nil:
 		f.Fault = "has a tag, or is not a single value: write its value as one text in quotes"
-	case placeholder.MatchString(f.Value):
-		f.Note = hasPlaceholder
+	case hasPlaceholder(f.Value):
+		f.HasPlaceholder = true
 	case v.Style == 0 && v.Line == m.line && (v.Anchor != "" || v.LineComment != ""):
 		f.Note = "has an anchor or a comment: in YAML neither a word that begins with & nor what follows # is part of a value; quotes keep them"
 	}

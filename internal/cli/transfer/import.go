@@ -14,13 +14,14 @@ import (
 // Importer collects the secrets of one source, and the faults in them. Call one of the Read methods and then
 // [Importer.Result], or else [Importer.Inspect].
 type Importer struct {
-	Namespace  string   // the namespace below which the secrets are stored
-	Except     []string // names or patterns to leave out; one that matches nothing is a fault
-	Format     string   // of a file: one of Formats, or "" to detect it from the content
-	Literal    bool     // accept an ambiguous value as it is written
-	AllowEmpty bool
-	Guard      secretfile.Guard
-	Note       output.NoteFunc
+	Namespace   string   // the namespace below which the secrets are stored
+	Except      []string // names or patterns to leave out; one that matches nothing is a fault
+	Format      string   // of a file: one of Formats, or "" to detect it from the content
+	Literal     bool     // accept an ambiguous value as it is written
+	AllowEmpty  bool
+	DropDeleted bool // a history may be imported without the values of its deleted versions
+	Guard       secretfile.Guard
+	Note        output.NoteFunc
 
 	all        Secrets
 	attrs      map[string]Attributes // only for the secrets that have attributes
@@ -96,8 +97,8 @@ func (in *Importer) add(line int, name string, value []byte) {
 	in.all[name] = dsv.SecretOf(append([]byte{}, value...))
 }
 
-// refusesCiphertext notes a fault if a value from a file is still encrypted, and reports whether it did.
-func (in *Importer) refusesCiphertext(line int, name string, value []byte) bool {
+// refusesValue notes a fault if a value is still encrypted or only a reference, and reports whether it did.
+func (in *Importer) refusesValue(line int, name string, value []byte) bool {
 	detail := in.Guard.Fault(name, value)
 	if detail != "" {
 		in.addFault(line, name, detail)

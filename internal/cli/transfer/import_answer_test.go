@@ -57,7 +57,7 @@ func TestAnswersWithoutTheSharedValue(t *testing.T) {
 		{`{"SecretList": [{"ARN": "arn:aws:secretsmanager:r", "Name": "a", "Tags": []}]}`, "refused", "has no value in this output"},
 		{`{"SecretValues": [], "Errors": []}`, "refused", "has no secret to import"},
 		{`{"Errors": [{"SecretId": "a"}]}`, "refused", "Errors shows"},
-		{`{"Parameters": [], "InvalidParameters": ["a"]}`, "refused", "has no secret to import"},
+		{`{"Parameters": [], "InvalidParameters": ["a"]}`, "refused", "InvalidParameters shows"},
 		{`{"Parameters": []} {"Parameters": [{"Name": "A", "Value": "x"}]}`, "A=x", "an answer has no secrets"},
 		{`{"Errors": "x"}`, "Errors=x", ""},
 	} {
@@ -78,7 +78,7 @@ func TestAzuresExpiryBecomesADueDate(t *testing.T) {
 }
 
 // tests/interop/ui/parsers.mjs runs the same cases against the console.
-func TestAReferenceIntoAnotherVaultIsNamed(t *testing.T) {
+func TestAReferenceIntoAnotherVaultIsRefused(t *testing.T) {
 	text, err := os.ReadFile("testdata/pointers.json")
 	if err != nil {
 		t.Fatal(err)
@@ -90,16 +90,17 @@ func TestAReferenceIntoAnotherVaultIsNamed(t *testing.T) {
 	for _, value := range slices.Concat(cases.Pointers, cases.Values) {
 		for format, file := range map[string]string{"json": `{"PW": %q}`, "yaml": "PW: %q", "env": "PW='%s'", "env:docker": "PW=%s"} {
 			got, said := importAs(format, "-", fmt.Sprintf(file, value))
-			if got != "PW="+value || strings.Contains(said, "PW is only a reference") != slices.Contains(cases.Pointers, value) {
+			isRefused := got == "refused" && strings.Contains(said, "is only a reference")
+			if isPointer := slices.Contains(cases.Pointers, value); isRefused != isPointer || !isPointer && got != "PW="+value {
 				t.Errorf("%s in %s gives %s: %s", value, format, got, said)
 			}
 		}
 	}
 }
 
-func TestAReferenceInAFieldIsNamed(t *testing.T) {
-	_, said := importAs("env", "-", `DB='{"user":"shop","password":"op://prod/db/password"}'`)
-	if !strings.Contains(said, "DB#password is only a reference") || strings.Contains(said, "DB#user") {
+func TestAReferenceInAFieldIsRefused(t *testing.T) {
+	got, said := importAs("env", "-", `DB='{"user":"shop","password":"op://prod/db/password"}'`)
+	if got != "refused" || !strings.Contains(said, "has a field that is only a reference") {
 		t.Error(said)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
@@ -90,10 +91,15 @@ func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	name := fieldName(f.Path)
 	before, isKnown := in.all[name]
 	isRepeated := isKnown && f.Ambiguity == "" && f.Value != "" && string(before.Reveal()) == f.Value && in.attrs[name] == f.Attributes
+	hasExpired := !f.Attributes.Expires.IsZero() && !f.Attributes.Expires.After(time.Now())
 	switch {
-	case in.skipsField(f.Path), in.refusesCiphertext(f.Line, name, []byte(f.Value)):
+	case in.skipsField(f.Path), in.refusesValue(f.Line, name, []byte(f.Value)):
 	case f.Fault != "":
 		in.addFault(f.Line, name, f.Fault)
+	case f.HasPlaceholder && !in.Guard.Allows(name):
+		in.addFault(f.Line, name, "has a placeholder for a variable, which DSV does not fill in. "+secretfile.AllowAdvice)
+	case hasExpired && !in.Guard.Allows(name):
+		in.addFault(f.Line, name, "has expired, and would be stored without an expiry: leave it out with --except, or name it with --allow")
 	case isRepeated:
 	case f.Value == "" && leavesOutEmpty && !in.AllowEmpty:
 		in.Note("left out: line %d: %s is empty; --allow-empty stores it", f.Line, in.shownName(name))
@@ -158,7 +164,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 		case empty:
 			in.Note("left out: line %d: %s is empty; --allow-empty stores it", left.Line, left.Name)
 		default:
-			in.Note.Lines("left out", []dsv.Fault{left})
+			in.addFault(left.Line, left.Name, left.Detail+", so it is not imported: leave it out with --except")
 		}
 	}
 	in.Note.Lines("note", m.LiteralNotes)
@@ -169,7 +175,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 			in.addFault(0, name, tooLargeDetail)
 			continue
 		}
-		if !in.refusesCiphertext(0, name, value) && !utf8.Valid(value) {
+		if !in.refusesValue(0, name, value) && !utf8.Valid(value) {
 			in.Note("WARNING: the value of %s is not UTF-8, and is stored byte for byte: if it is text, save the file as UTF-8", name)
 		}
 	}
@@ -185,7 +191,7 @@ func (in *Importer) readDialect(text []byte, name string) error {
 	variables, faults := dialect.Read(textfile.Decode(text))
 	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.except().match(f.Name) })
 	for _, v := range variables {
-		if !in.except().match(v.Name) && !in.refusesCiphertext(0, v.Name, v.Value.Reveal()) {
+		if !in.except().match(v.Name) && !in.refusesValue(0, v.Name, v.Value.Reveal()) {
 			in.add(0, v.Name, v.Value.Reveal())
 		}
 	}

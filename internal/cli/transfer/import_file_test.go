@@ -51,9 +51,8 @@ func TestCiphertextIsNeverTakenInSilence(t *testing.T) {
 				t.Errorf("a file of %s gives %s: %s", c.Tool, got, said)
 			}
 		}
-		onlyWarned := slices.Contains([]string{"age", "PGP", "OpenSSL", "Fernet"}, c.Tool)
 		for _, file := range []string{fmt.Sprintf("{%q: %q}", c.Name, c.Text), fmt.Sprintf("%s='%s'", c.Name, c.Text)} {
-			if got, said := importFile("secrets", file); (got != "refused") != onlyWarned || !strings.Contains(said, "encrypted by "+c.Tool) {
+			if got, said := importFile("secrets", file); got != "refused" || !strings.Contains(said, "encrypted by "+c.Tool) {
 				t.Errorf("%s gives %s: %s", file, got, said)
 			}
 		}
@@ -113,7 +112,12 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"a.properties", "a=-----BEGIN K-----\nQUJD\n-----END K-----", "refused", "only the first line of a key"},
 		{".env", "A=" + strings.Repeat("a", dsv.MaxValue+1), "refused", "larger than 1 MiB"},
 		{"bag.json", `{"id": "db", "pw": {"encrypted_data": "QUJDQUJDQUJDQUJDQUJDQUJD", "version": 3}}`, "refused", "encrypted by Chef"},
-		{"-", `{"Parameters": [{"Name": "/p/A", "Value": "x"}], "NextToken": "t"}`, "p:A=x", "NextToken shows"},
+		{"-", `{"Parameters": [{"Name": "/p/A", "Value": "x"}], "NextToken": "t"}`, "refused", "NextToken shows"},
+		{"-", `{"Parameters": [{"Name": "/p/A", "Value": "x"}], "NextToken": "t"} {"Parameters": [{"Name": "/p/B", "Value": "y"}]}`, "p:A=x p:B=y", ""},
+		{"a.yaml", "url: postgres://app:${DB_PASSWORD}@db\n", "refused", "has a placeholder"},
+		{"a.properties", "password=${DB_PASSWORD}\n", "refused", "has a placeholder"},
+		{"a.yaml", "old: !dsv/secret [x, {expires: 2020-01-01T00:00:00Z}]\n", "refused", "has expired"},
+		{"a.env", "HOST=db\nURL=postgres://${HOST}/app\n", "refused", "is built from other variables"},
 		{"a.csv", "name,value\n" + strings.Repeat("a,\n", 2*maxFaults), "refused", "after 1000 faults"},
 	} {
 		if got, said := importFile(c.name, c.text); got != c.want || !strings.Contains(said, c.says) {

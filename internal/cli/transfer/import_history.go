@@ -76,9 +76,11 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 		return err
 	}
 	h.in.faults = append(h.in.faults, h.in.except().unmatched()...)
-	if err := forEach(ctx, h.in.Note, "checked", len(all), func(ctx context.Context, i int) error { return all[i].Inspect(ctx) }); err != nil {
+	faults, err := collectFaults(ctx, h.in.Note, "checked", all, h.inspectSecret)
+	if err != nil {
 		return err
 	}
+	h.in.faults = append(h.in.faults, faults...)
 	for _, s := range all {
 		switch {
 		case len(s.History.Versions) == 0:
@@ -89,9 +91,9 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 		default:
 			h.Secrets = append(h.Secrets, s)
 		}
-		if hidden := s.History.Recoverable(); len(hidden) > 0 {
-			h.in.Note("WARNING: the deleted versions %v of %s are imported as destroyed, since Vault hides their values. "+
-				"To import the values, undelete them in Vault before the import", hidden, s.Name)
+		if hidden := s.History.Recoverable(); len(hidden) > 0 && s.State == migrate.New && !h.in.DropDeleted {
+			h.in.addFault(0, s.Name, "would lose its deleted "+versionList(hidden)+", since Vault hides such values: "+
+				"undelete them there, or give --drop-deleted-versions")
 		}
 	}
 	if len(h.in.faults) > 0 {
@@ -102,6 +104,26 @@ func (h *HistoryImport) inspect(ctx context.Context, c *client.Client) (err erro
 	}
 	check.warn(h.in.Note, lists.Map(h.Secrets, pendingWriteOf))
 	return h.in.warnOfLimits(ctx, c, h.Secrets, nil)
+}
+
+// inspectSecret reads both histories. It returns a fault if the value that programs would get is not the secret itself.
+func (h *HistoryImport) inspectSecret(ctx context.Context, s *migrate.Secret) (*dsv.Fault, error) {
+	if err := s.Inspect(ctx); err != nil || s.State != migrate.New || len(s.History.Versions) == 0 {
+		return nil, err
+	}
+	newest := s.History.Versions[len(s.History.Versions)-1]
+	if newest.Destroyed {
+		return nil, nil
+	}
+	value, err := s.Source.Value(ctx, s.Name, newest.Version)
+	if err != nil {
+		return nil, err
+	}
+	defer value.Wipe()
+	if detail := h.in.Guard.Fault(s.Name, value.Reveal()); detail != "" {
+		return &dsv.Fault{Name: s.Name, Code: dsv.CodeInvalid, Detail: detail}, nil
+	}
+	return nil, nil
 }
 
 // compare checks each copy against its source. It also lists the source again, to find secrets that were added meanwhile.

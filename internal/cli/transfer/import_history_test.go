@@ -70,14 +70,26 @@ func TestAHistoryImportResumesAndCompares(t *testing.T) {
 	defer c.Close()
 	var said strings.Builder
 	namespace := "a"
+	dropsDeleted := false
 	run := func(source *oneEntry) error {
-		in := Importer{Namespace: namespace, Note: notesTo(&said)}
+		in := Importer{Namespace: namespace, DropDeleted: dropsDeleted, Note: notesTo(&said)}
 		h, err := in.Inspect(ctx, c, "the source", source)
 		if err != nil {
 			return err
 		}
 		return h.Copy(ctx)
 	}
+
+	// Nothing comes if a deleted value would be lost, or a value only points to the secret.
+	for want, source := range map[string]*oneEntry{
+		"would lose its deleted version 4": {metadata: oddEntry},
+		"only a reference into 1Password":  {metadata: oddEntry, value: "op://shop/db/"},
+	} {
+		if err := run(source); err == nil || !strings.Contains(fmt.Sprint(dsv.AsError(err).Faults), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+	dropsDeleted = true
 
 	// An earlier run was cut off after one version.
 	source := &oneEntry{metadata: oddEntry}

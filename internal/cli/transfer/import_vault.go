@@ -31,11 +31,12 @@ func (in *Importer) ReadVault(ctx context.Context, c *vault.Client, path string)
 	}
 	in.attrs = map[string]Attributes{}
 	for _, name := range names {
-		if value, live := values[name]; live {
+		switch value, live := values[name]; {
+		case !live:
+			in.Note("left out: the newest version of %s is deleted", name)
+		case !in.refusesValue(0, name, value.Reveal()):
 			in.attrs[name] = Attributes{Properties: carried.Properties{JSON: true}}
 			in.add(0, name, value.Reveal())
-		} else {
-			in.Note("left out: the newest version of %s is deleted", name)
 		}
 	}
 	if source.Versioned() && len(values) > 0 {

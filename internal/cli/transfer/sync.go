@@ -153,7 +153,7 @@ func (s *Sync) Run(ctx context.Context) error {
 	if err := s.warnOfRotationRecords(ctx); err != nil {
 		return err
 	}
-	s.reportDifferences(work)
+	faults = append(faults, s.reportDifferences(work)...)
 	s.summarize(len(work))
 	if !s.source.listsAll() {
 		faults = append(faults, dsv.Fault{Name: cmp.Or(s.From, "/"), Code: dsv.CodeVersionMismatch,
@@ -324,17 +324,19 @@ func (s *Sync) checkLocks(ctx context.Context, work []*pair) error {
 	return locks.requireUnlocked(ctx, lists.FilterMap(locked, func(p *pair) (dsv.Path, bool) { return p.path, p.change.Destroys() }), "nothing was imported")
 }
 
-// reportDifferences names the copies that still differ from their originals after a successful run.
-func (s *Sync) reportDifferences(work []*pair) {
+// reportDifferences names the copies that still differ from their originals after a successful run. It returns a
+// fault for each that looks safer than it is.
+func (s *Sync) reportDifferences(work []*pair) (faults []dsv.Fault) {
 	for _, p := range work {
 		if len(p.kept) > 0 {
 			s.Note("note: %s keeps %s, beyond the source's max-versions: --prune destroys such versions", p.path, versionList(p.kept))
 		}
 		if p.losesExposure {
-			s.Note("WARNING: a theft has exposed %s, which is reported for the copy only if both clusters are at format level 7: "+
-				"replace the value at the source", p.path)
+			faults = append(faults, *faultOf(p.path, dsv.CodeVersionMismatch, "was exposed by a theft, which is reported for the copy "+
+				"only if both clusters are at format level 7: replace the value at the source"))
 		}
 	}
+	return faults
 }
 
 // pendingWriteOf returns the write for a pair. It reports false for a copy whose original is gone.

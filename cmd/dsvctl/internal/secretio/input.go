@@ -23,6 +23,7 @@ import (
 type InputOptions struct {
 	AllowEmpty     bool
 	allowEncrypted bool
+	allowed        []string
 	exact          bool
 	trim           bool
 
@@ -39,15 +40,15 @@ func (o *InputOptions) ExactFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.exact, "exact", false, "store the value byte for byte: keep a trailing newline, and do not convert UTF-16")
 }
 
-// AllowEncryptedFlag adds --allow-encrypted to a command that stores the values of a file.
+// AllowEncryptedFlag adds --allow and --allow-encrypted to a command that stores the values of a file.
 func (o *InputOptions) AllowEncryptedFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false,
-		"store values that sops, dotenvx, Ansible Vault or a similar tool has encrypted, as ciphertext")
+	cmd.Flags().StringSliceVar(&o.allowed, "allow", nil, "store these names or patterns as they are, even if a value is ciphertext or points into another vault")
+	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false, "like --allow for every value, also of a file that sops has encrypted")
 }
 
-// Guard returns the check for values that another tool has encrypted.
+// Guard returns the check for ciphertext, and for references into other vaults.
 func (o *InputOptions) Guard(a *cmdutil.App) secretfile.Guard {
-	return secretfile.Guard{Allow: o.allowEncrypted, Note: a.Note}
+	return secretfile.Guard{Allow: o.allowEncrypted, Allowed: o.allowed, Note: a.Note}
 }
 
 // Value reads a secret from where arg says: "-" is standard input, "@FILE" a

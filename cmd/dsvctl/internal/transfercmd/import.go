@@ -57,7 +57,8 @@ Sources:
                   taken; --format json:plain or yaml:plain takes each value.
                   Output with unknown fields needs json:loose or yaml:loose.
   a folder        Each file is a secret, byte for byte. Folders are
-                  sub-namespaces. Hidden files are left out.
+                  sub-namespaces. Name each hidden file with --except or
+                  --allow. Those of git and of the system are left out.
   vault:          The newest version of each entry of a KV engine (version 1
                   or 2) is one secret: a JSON object of its fields.
 
@@ -85,7 +86,9 @@ Vault is unavailable, requests are retried for 30 s (90 s under a rate limit);
 --timeout changes that.
 
 Files and values encrypted by sops, dotenvx, Ansible Vault, Rails or a similar
-tool are refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
+tool are refused. Decrypt them first; a pipe keeps the plaintext off the disk.
+A value like op://… or ${NAME}, which only points to a secret, is refused too.
+To store such a value as it is, name it with --allow.`,
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
 			"  dsvctl secret import -n secret vault:secret --history\n" +
 			"  dsvctl secret import -n / vault: --history --mounts\n" +
@@ -126,7 +129,7 @@ tool are refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
 func (o *importOptions) importOne(ctx context.Context, a *cmdutil.App, c *client.Client, from, ns string) error {
 	in := &transfer.Importer{
 		Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.AllowEmpty,
-		Guard: o.Guard(a), Note: a.Note,
+		DropDeleted: o.sync.dropDeleted, Guard: o.Guard(a), Note: a.Note,
 	}
 	if !o.mounts {
 		defer in.WarnOfMount(ctx, c) // It comes last, where it is seen.
@@ -144,7 +147,9 @@ func (o *importOptions) importOne(ctx context.Context, a *cmdutil.App, c *client
 func (o *importOptions) namespace(a *cmdutil.App, from string) (_ string, err error) {
 	switch legacy := migrate.IsLegacy(from); {
 	case o.sync.given():
-		return "", cmdutil.Usage("--prune, --revive, --verify and --drop-deleted-versions are for a source dsv:CONTEXT")
+		return "", cmdutil.Usage("--prune, --revive and --verify are for a source dsv:CONTEXT")
+	case o.sync.dropDeleted && !o.history:
+		return "", cmdutil.Usage("--drop-deleted-versions needs --history")
 	case legacy && !o.history: // Read as a folder, it would import the nodes' keys and stores.
 		return "", cmdutil.Usage(from + " is a directory of release 0.1: give --history to import its secrets")
 	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.

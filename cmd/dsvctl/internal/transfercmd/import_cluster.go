@@ -17,19 +17,19 @@ import (
 	"github.com/dsvault/dsv/internal/cli/transfer"
 )
 
-// syncOptions are the flags that only an import from another cluster takes.
+// syncOptions are the flags of an import from another cluster.
 type syncOptions struct {
 	prune, verify, dropDeleted bool
 	revive                     []string
 }
 
-func (o *syncOptions) given() bool { return o.prune || o.verify || o.dropDeleted || len(o.revive) > 0 }
+func (o *syncOptions) given() bool { return o.prune || o.verify || len(o.revive) > 0 }
 
 func (o *syncOptions) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.prune, "prune", false, "with dsv:CONTEXT, also delete, destroy and purge here what is gone at the source")
 	cmd.Flags().StringSliceVar(&o.revive, "revive", nil, "with dsv:CONTEXT, import these names or patterns although they were purged or moved here")
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "with dsv:CONTEXT, compare every value that earlier runs have imported")
-	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "with dsv:CONTEXT, accept that deleted versions are imported without their values")
+	cmd.Flags().BoolVar(&o.dropDeleted, "drop-deleted-versions", false, "with --history, accept that deleted versions are imported without their values")
 }
 
 // importCluster imports from CONTEXT[/NAMESPACE].
