@@ -23,7 +23,6 @@ type envRenderOptions struct {
 	storeOptions
 	out     secretio.OutFlags
 	dialect string
-	allow   []string
 	offline secretio.FallbackFlags
 }
 
@@ -75,7 +74,7 @@ GitHub, that check is based only on their documentation.`,
 	o.register(a, cmd)
 	cmd.Flags().StringVar(&o.out.Name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&o.out.Mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
-	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, secretio.AllowUsage)
+	cmd.Flag("allow").Usage = secretio.AllowUsage + ", or store their enc() values although those are ciphertext or references"
 	o.ConsistencyFlag(cmd)
 	o.TakesLayers(a, cmd)
 	o.offline.Register(a, cmd)
@@ -113,7 +112,7 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Cli
 	if e.Stores() && !o.template.KeepsTemplate() {
 		return cmdutil.Usage(e.Name + " still has enc(), which a second run would refuse: give --in-place or --template-out FILE")
 	}
-	if faults := e.Parsed.LoaderFaults(to, o.allow); len(faults) > 0 {
+	if faults := e.Parsed.LoaderFaults(to, o.Allowed); len(faults) > 0 {
 		return e.Refuse(faults)
 	}
 	e.Update = o.update

@@ -23,7 +23,7 @@ import (
 type InputOptions struct {
 	AllowEmpty     bool
 	allowEncrypted bool
-	allowed        []string
+	Allowed        []string // the names of --allow
 	exact          bool
 	trim           bool
 
@@ -42,13 +42,13 @@ func (o *InputOptions) ExactFlag(cmd *cobra.Command) {
 
 // AllowEncryptedFlag adds --allow and --allow-encrypted to a command that stores the values of a file.
 func (o *InputOptions) AllowEncryptedFlag(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&o.allowed, "allow", nil, "store these names or patterns as they are, even if a value is ciphertext or points into another vault")
+	cmd.Flags().StringSliceVar(&o.Allowed, "allow", nil, "store these names or patterns as they are, even if a value is ciphertext or points into another vault")
 	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false, "like --allow for every value, also of a file that sops has encrypted")
 }
 
 // Guard returns the check for ciphertext, and for references into other vaults.
 func (o *InputOptions) Guard(a *cmdutil.App) secretfile.Guard {
-	return secretfile.Guard{Allow: o.allowEncrypted, Allowed: o.allowed, Note: a.Note}
+	return secretfile.Guard{Allow: o.allowEncrypted, Allowed: o.Allowed, Note: a.Note}
 }
 
 // Value reads a secret from where arg says: "-" is standard input, "@FILE" a
