@@ -95,7 +95,7 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 		return nil, plan, err
 	}
 	for _, st := range plan.Stores {
-		ed.planner.Guard.WarnOfPointer(st.Key.String(), st.Value.Reveal())
+		ed.planner.Guard.Warn(st.Key.String(), st.Value.Reveal())
 	}
 	e.Original = text
 	if faults = append(RunFaults(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {

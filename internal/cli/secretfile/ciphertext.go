@@ -154,6 +154,3 @@ func (g Guard) Warn(name string, value []byte) {
 		g.Note("warning: the value of %s is taken as it is, but %s", name, detail)
 	}
 }
-
-// WarnOfPointer is Warn, for a value from the editor.
-func (g Guard) WarnOfPointer(name string, value []byte) { g.Warn(name, value) }

@@ -45,7 +45,7 @@ be moved out of a locked namespace.
 
 It needs the read and history rights on both names, destroy on the old one and
 import on the new one, and list for a namespace. Without observe it cannot tell
-who gains access, so it asks at a terminal.`,
+who gains access, so it asks.`,
 		Example: "  dsvctl secret move team-a/app:DB_PASS DB_PASSWORD\n  dsvctl secret move --recursive team-a: billing:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		if err := a.RefuseEnvironment(list[1]); err != nil {
@@ -121,8 +121,8 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		a.Note("would move %s", count)
 		return nil
 	}
-	// Unknown and lost readers stop only a typed command, since a move back undoes the change.
-	if whole || len(m.Warnings) > 0 || (m.ReadersUnknown || m.LosesReaders) && o.question.IsTyped() {
+	// Lost readers stop only a typed command, since a move back gives them the secret again.
+	if whole || len(m.Warnings) > 0 || m.ReadersUnknown || m.LosesReaders && o.question.IsTyped() {
 		if err := o.question.Ask(source, "this moves %s in %s", count, a.ClusterName()); err != nil {
 			return err
 		}
