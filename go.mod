@@ -5,6 +5,7 @@ go 1.27.0
 require (
 	filippo.io/bigmod v0.1.0
 	filippo.io/nistec v0.0.4
+	github.com/agnivade/levenshtein v1.2.2
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/compose-spec/compose-go/v2 v2.18.0
 	github.com/dgraph-io/badger/v4 v4.9.6

@@ -115,6 +115,7 @@ var rules = []rule{
 var owners = map[string][]string{
 	"filippo.io/bigmod":                            {"internal/jwt"},
 	"filippo.io/nistec":                            {"internal/jwt"},
+	"github.com/agnivade/levenshtein":              {"cmd/dsvctl/internal/lookup"},
 	"github.com/dgraph-io/badger":                  {"internal/store/badger"},
 	"github.com/go-chi/chi":                        {"internal/server/api"},
 	"github.com/go-sql-driver/mysql":               {"internal/store/mysql", "internal/cli/rotate/mysql"},

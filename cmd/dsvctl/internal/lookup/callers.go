@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/agnivade/levenshtein"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -87,11 +89,12 @@ func OtherCapitals(name string, known []string) []string {
 // Suggest returns a question that offers the known names which are nearest to name, or "" if none is near.
 // Those in other capitals come first. An address is near to its part before the @.
 func Suggest(name string, known []string) string {
+	given := strings.ToLower(name)
 	distances := map[string]int{}
 	for other := range lists.Set(known) {
 		lower := strings.ToLower(other)
 		local, _, _ := strings.Cut(lower, "@")
-		distance := min(editDistance(strings.ToLower(name), lower), editDistance(strings.ToLower(name), local)+1)
+		distance := min(levenshtein.ComputeDistance(given, lower), levenshtein.ComputeDistance(given, local)+1)
 		if other != name && distance <= maxTypos && distance < len(other) {
 			distances[other] = distance
 		}
@@ -101,25 +104,4 @@ func Suggest(name string, known []string) string {
 	}
 	near := slices.SortedFunc(maps.Keys(distances), func(a, b string) int { return cmp.Or(distances[a]-distances[b], cmp.Compare(a, b)) })
 	return "did you mean " + output.Sanitize(strings.Join(near[:min(len(near), maxSuggested)], ", or ")) + "?"
-}
-
-// editDistance returns how many bytes have to be added, removed or replaced to turn a into b.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := diagonal
-			if a[i] != b[j] {
-				replaced++
-			}
-			diagonal = row[j+1]
-			row[j+1] = min(replaced, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
