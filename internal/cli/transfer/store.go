@@ -194,9 +194,6 @@ func (p *Plan) Store(ctx context.Context) error {
 // storeOp returns the operation that stores a value with its attributes. Like a rollback, it drops a past expiry.
 func storeOp(note output.NoteFunc, p dsv.Path, value dsv.Secret, with Attributes) dsv.Op {
 	op := with.Apply(dsv.Op{Key: p.Key, Value: value})
-	if op.Due.IsZero() {
-		op.Due = lifetime.CertificateExpiry(value)
-	}
 	if !with.Expires.IsZero() && !with.Expires.After(time.Now()) {
 		op.Expires = dsv.Time{}
 		note("WARNING: the value for %s expired at %s, and the copy does not inherit that expiry", p, output.FormatTime(with.Expires))

@@ -185,7 +185,7 @@ func (c *call) warnOfDroppedDates(written dsv.Written) {
 	if old := written.Replaced.Expires; old.After(time.Now()) && written.Expires.IsZero() {
 		c.warn("The previous version was to expire at " + timestamp(old) + ". This one does not expire.")
 	}
-	if old := written.Replaced.Due; !old.IsZero() {
+	if old := written.Replaced.Due; !old.IsZero() && written.Due.IsZero() {
 		c.warn("The previous version was due at " + timestamp(old) + ". This one has no due date.")
 	}
 }
