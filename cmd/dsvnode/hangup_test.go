@@ -18,6 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/tests/kit/patched"
 )
 
 func TestMain(m *testing.M) {
@@ -28,6 +30,7 @@ func TestMain(m *testing.M) {
 // output. Every process reports the signal in one line and goes on, until it is
 // asked to end.
 func TestHangup(t *testing.T) {
+	patched.Require(t, node.Badger().Patched)
 	port := freePorts(t, 3*5+3+1)
 	take := func() int { p := port[0]; port = port[1:]; return p }
 	top := setup.Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: []string{loopback(take())}}}

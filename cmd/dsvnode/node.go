@@ -23,6 +23,9 @@ func serveCommand(h hangups) *cobra.Command {
 			"Variables DSV_* override the file (docs/reference/configuration.md).",
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, file string, cfg config.Config, env node.Environment) error {
+		if err := node.Badger().CheckStore(cfg.Store); err != nil {
+			return err
+		}
 		if check {
 			for _, warning := range cfg.Warnings {
 				fmt.Fprintln(cmd.ErrOrStderr(), "dsvnode: warning:", warning)
@@ -31,7 +34,6 @@ func serveCommand(h hangups) *cobra.Command {
 			return nil
 		}
 		env.Hangups = h
-		env.UnpatchedBadger = !node.Badger().Patched
 		env.Config = func() (config.Config, error) { return config.Load(file, os.LookupEnv) }
 		return node.Serve(cmd.Context(), cfg, env)
 	})

@@ -16,12 +16,15 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/tests/kit/patched"
 	"github.com/dsvault/dsv/tests/kit/workload"
 )
 
 // TestWorkloadAPI: a node and its keepers have no certificate files at all. They meet with what the
 // SPIFFE Workload API gives them, and the node gets its root key.
 func TestWorkloadAPI(t *testing.T) {
+	patched.Require(t, node.Badger().Patched)
 	port := freePorts(t, 3*5+3)
 	take := func() int { p := port[0]; port = port[1:]; return p }
 	top := setup.Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: []string{"127.0.0.1:1"}}}

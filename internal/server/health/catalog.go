@@ -163,8 +163,6 @@ var (
 	IssuerKeys = define("issuer-keys", Warning, "runbooks/issuer-keys", noEffect)
 	// CredentialExposed means that an end-to-end token or JWT was sent to a gateway, and is still valid.
 	CredentialExposed = define("credential-exposed", Warning, "operate/protect", noEffect)
-	// BadgerUnpatched means that the program was built without the patch for Badger.
-	BadgerUnpatched = define("badger-unpatched", Warning, "install/requirements", noEffect)
 )
 
 // A status finds something wrong with the log.

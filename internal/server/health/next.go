@@ -83,7 +83,6 @@ func init() {
 	setNextStep("Check the disk and the permissions of that node's audit directory.", AuditFailing)
 	setNextStep("Check that the node reaches the issuer, and trusts its certificate.", IssuerKeys)
 	setNextStep("Give the client a new credential, and revoke the exposed one with the command that dsvctl status shows.", CredentialExposed)
-	setNextStep("Install dsvnode from a release or from make build, and restart the nodes one at a time.", BadgerUnpatched)
 	setNextStep("Wait if the node has just started. To see its progress, run dsvctl status --addr with its address, "+
 		"unless the node may have been stolen.", MemberSealed)
 	setNextStep("Start the nodes that are down, or check their network. Do not stop another node meanwhile.", MemberDown)

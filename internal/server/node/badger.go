@@ -6,9 +6,8 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv/internal/base/version"
-	"github.com/dsvault/dsv/internal/server/health"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/store/badger"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 const badgerModule = "github.com/dgraph-io/badger/v4"
@@ -33,14 +32,13 @@ func (b BadgerBuild) String() string {
 	return fmt.Sprintf("badger %s, %s", cmp.Or(b.Version, "of an unknown version"), patch)
 }
 
-// errUnpatched is the cause of health.BadgerUnpatched, worded to follow the name of a node.
-var errUnpatched = errors.New("runs an unpatched build of the storage engine Badger, " +
-	"which can lose data when its disk fails or fills up. Install a patched build")
+var errUnpatched = errors.New("this dsvnode was built without DSV's patch of the storage engine Badger, " +
+	"and could silently lose data when its disk fails or fills up. Take it from a release, or build it with make build")
 
-// hasUnpatchedStore reports whether the node is to warn about its Badger. The patch concerns only disks.
-func (n *Node) hasUnpatchedStore() bool { return n.env.UnpatchedBadger && n.dir.hasBadger() }
-
-// addUnpatchedWarning makes the status of other nodes show errUnpatched for the sender of info.
-func addUnpatchedWarning(info *wire.Info) {
-	addWarning(info, health.BadgerUnpatched.Because(errUnpatched))
+// CheckStore refuses a store that this build could lose data in. The patch concerns only Badger on a disk.
+func (b BadgerBuild) CheckStore(store config.StoreConfig) error {
+	if !b.Patched && store.Name() == config.Badger {
+		return errUnpatched
+	}
+	return nil
 }

@@ -46,9 +46,6 @@ type Environment struct {
 	Memory bool
 	// Drivers has the drivers for databases, by their names in store.driver. Only dsvnode links them.
 	Drivers map[string]driver.Open
-	// UnpatchedBadger makes a node with a data directory warn, in its log and in status, that its Badger lacks
-	// DSV's patch. `dsvnode serve` sets it from Badger.
-	UnpatchedBadger bool
 	// NewLog means that the previous Node may have stopped in order to follow another log. Serve sets it.
 	NewLog bool
 	// KeeperPollInterval is how often the keepers are polled; 0 is the keeper package's default.

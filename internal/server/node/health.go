@@ -166,9 +166,6 @@ func (n *Node) findings() []*health.Finding {
 	for _, f := range n.auditFindings() {
 		found = append(found, f.Kind.Newf("%s %w", n.cfg.Node.ID, f.Cause))
 	}
-	if n.hasUnpatchedStore() {
-		found = append(found, health.BadgerUnpatched.Newf("%s %w", n.cfg.Node.ID, errUnpatched))
-	}
 	return found
 }
 

@@ -71,9 +71,6 @@ type Node struct {
 // and then it is Ready. The end of ctx does not end the node. After an error nothing runs.
 func (n *Node) Start(ctx context.Context) error {
 	ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	if n.hasUnpatchedStore() {
-		n.logger.Warn(health.BadgerUnpatched.Newf("this node %w", errUnpatched).Error())
-	}
 	opt, err := n.dir.obtainOptions()
 	if err == nil {
 		// Custodians may connect as soon as a port is open, so the gate must know first which root key to expect.

@@ -44,9 +44,6 @@ func (n *Node) describe(info *wire.Info) {
 		info.Warning = f.Error()
 	}
 	n.describeAudit(info)
-	if n.hasUnpatchedStore() {
-		addUnpatchedWarning(info)
-	}
 	if f := n.cacheDrift(); f != nil {
 		addWarning(info, f)
 	}

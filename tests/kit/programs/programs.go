@@ -78,10 +78,32 @@ func Build(ctx context.Context, dir string, flags ...string) error {
 	args := slices.Concat([]string{"build"}, flags, []string{"-o", dir + string(filepath.Separator), "./cmd/..."})
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = root
+	if !strings.Contains(os.Getenv("GOFLAGS"), "-modfile=") {
+		patched, err := patchedFlags(ctx, root)
+		if err != nil {
+			return err
+		}
+		cmd.Env = append(os.Environ(), "GOFLAGS="+patched)
+	}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)
 	}
 	return nil
+}
+
+// patchedFlags returns the GOFLAGS with which a plain go test builds the patched Badger. No node serves without that.
+func patchedFlags(ctx context.Context, root string) (flags string, _ error) {
+	err := Locked(filepath.Join(root, ".build"), func() error {
+		script := exec.CommandContext(ctx, filepath.Join(root, "third_party", "badger.sh"))
+		script.Stderr = os.Stderr
+		out, err := script.Output()
+		flags = strings.TrimSpace(string(out))
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("third_party/badger.sh: %w", err)
+	}
+	return flags, nil
 }
 
 // Locked creates the folder dir if it is missing, and calls use while no other caller in any process has that folder.
