@@ -25,13 +25,16 @@ func initWithBackups(t *testing.T, places string) (dir, said string, _ error) {
 
 func TestInitRefusesBackupsThatCannotWork(t *testing.T) {
 	for places, want := range map[string]string{
-		"n1=/mnt/a,n2=/mnt/b":                 "needs the backups of 3",
-		"n1=s3://b/1,n2=s3://b/2,n3=s3://b":   "they would reveal every secret",
-		"n1=/mnt/a,n2=/mnt/b,n3=backups":      "absolute path",
-		"n1=/mnt/a,n2=/mnt/b,n3=/mnt/$HOME x": "absolute path",
-		"n1=/mnt/a,n2=/mnt/b,n3=/tmp/c":       "must not lie in /tmp",
-		"n1=/mnt/a,n2=/mnt/b,n9=/mnt/c":       "none of the nodes",
-		"n1=/mnt/a,n1=/mnt/b":                 "twice",
+		"n1=/mnt/a,n2=/mnt/b":                                     "needs the backups of 3",
+		"n1=s3://b/1,n2=s3://b/2,n3=s3://b":                       "they would reveal every secret",
+		"n1=/mnt/a,n2=/mnt/b,n3=backups":                          "absolute path",
+		"n1=/mnt/a,n2=/mnt/b,n3=/mnt/$HOME x":                     "absolute path",
+		"n1=/mnt/a,n2=/mnt/b,n3=/tmp/c":                           "must not lie in /tmp",
+		"n1=/mnt/a,n2=/mnt/b,n9=/mnt/c":                           "none of the nodes",
+		"n1=/mnt/a,n2=/mnt/b,n3=/mnt/c":                           "Add --backups n4=PLACE,n5=PLACE",
+		"n1=/mnt/s/a,n2=/mnt/s/b,n3=/mnt/s/c,n4=/mnt/d,n5=/mnt/e": "n1, n2, n3 all go to /mnt/s, where",
+		"n1=s3://b/1,n2=s3://b/2,n3=/mnt/c,n4=/mnt/d":             "n1, n2 all go to s3://b, whose loss",
+		"n1=/mnt/a,n1=/mnt/b":                                     "twice",
 	} {
 		if dir, _, err := initWithBackups(t, places); err == nil || !strings.Contains(err.Error(), want) || Exists(dir) {
 			t.Errorf("%s: got %v, want %q and no directory", places, err, want)

@@ -71,6 +71,9 @@ func (m *maker) begin() error {
 		}
 	}
 	if old == nil && !m.restoring() {
+		if err := m.o.Topology.checkSeparation(); err != nil {
+			return err
+		}
 		m.dir.printChoices(&m.o.Topology)
 		if err := m.o.Topology.checkProposal(); err != nil {
 			return err
