@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/internal/server/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -27,6 +29,26 @@ func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
 			kind(t, text, err, want)
 		}
 	})
+}
+
+func TestANodeRendersNoWrappedValue(t *testing.T) {
+	for level, want := range map[uint32]dsv.Kind{meta.SafeReadsLevel - 1: 0, meta.SafeReadsLevel: dsv.KindUnprocessable} {
+		bubble(t, core.Options{Level: level}, func(t *testing.T, c *core.Cluster) {
+			n := c.Nodes[0]
+			op := dsv.Op{Kind: dsv.OpPut, Key: path("PW").Key, Value: dsv.SecretOf([]byte(`{"value":"x"}`)), JSON: true}
+			if _, err := n.Gateway.Secrets.Write(ctx, n.Session(), path("PW").NS, op, gateway.Meta{}); err != nil {
+				t.Fatal(err)
+			}
+			_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain("A=secret(PW)"))
+			if dsv.KindOf(err) != want {
+				t.Errorf("level %d: %v", level, err)
+			}
+			got, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain("A=secret(PW#value)\n"))
+			if err != nil || got.Rendered != "A=x\n" {
+				t.Errorf("level %d: %q, %v", level, got.Rendered, err)
+			}
+		})
+	}
 }
 
 func TestAnOptionOfAValueIsNotIgnored(t *testing.T) {
