@@ -132,6 +132,12 @@ func onRotationFile(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command,
 		if entries, err = rotate.Select(entries, secrets); err != nil {
 			return err
 		}
+		for _, e := range entries {
+			if err := a.CheckCluster(e.Secret.NS); err != nil {
+				return err
+			}
+		}
+		a.Credentials(c).Withhold(nil)
 		return run(cmd, c, entries)
 	})
 }
