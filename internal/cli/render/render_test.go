@@ -254,6 +254,7 @@ func TestWhatAReaderWouldChangeIsRefused(t *testing.T) {
 		{"s.yaml", configMap + "binaryData: {a: secret(A)}", "x", decodedAsBase64},
 		{"config", kubeconfig + "users: [{user: {client-key-data: secret(A)}}]", "x", decodedAsBase64},
 		{"a.yaml", "a: !!binary secret(A)", "QUJD", decodedAsBase64},
+		{"s.yaml", secret + "stringData: &both {a: secret(A)}\ndata: {<<: *both}", "x", decodedAsBase64},
 		{"s.json", "{\n\t\"apiVersion\": \"v1\",\n\t\"kind\": \"Secret\",\n\t\"data\": {\n\t\t\"a\": secret(A | json)\n\t}\n}", "x", decodedAsBase64},
 		{"s.json", `{"apiVersion":"v1","kind":"ConfigMap","binaryData":{"a":"secret(A)"}}`, "x", decodedAsBase64},
 		{"s.yaml", secret + "metadata:\n  name: {{ .Name }}-db\ndata:\n  a: secret(A)", "x", decodedAsBase64},

@@ -52,6 +52,8 @@ func isConverted(n *yaml.Node) bool {
 type yamlScan struct {
 	*scan
 	offsets map[int]int // of the markers, by their index
+	byNode  map[*yaml.Node]*field
+	decoded map[*yaml.Node]bool // by way of an alias
 	reader  yamlReader
 	forHelm bool // the text is named like the values of a chart
 
@@ -66,6 +68,8 @@ type yamlScan struct {
 
 func scanYAML(s *scan, h hints) error {
 	y := yamlScan{scan: s, offsets: map[int]int{}, forHelm: h.isNamed(helmFiles)}
+	y.byNode = map[*yaml.Node]*field{}
+	y.decoded = map[*yaml.Node]bool{}
 	for at, index := range markersIn(s.text) {
 		y.offsets[index] = at
 	}
@@ -91,6 +95,9 @@ func (y yamlScan) walk(n *yaml.Node) {
 	if n.Kind == yaml.ScalarNode && hasMarker(n.Value) && !isProse {
 		y.addScalar(n)
 	}
+	if n.Kind == yaml.AliasNode && y.inBase64 {
+		y.markDecoded(n.Alias)
+	}
 	y.depth++
 	y.inFlow = y.inFlow || n.Style&yaml.FlowStyle != 0
 	y.inList = n.Kind == yaml.SequenceNode
@@ -104,6 +111,21 @@ func (y yamlScan) walk(n *yaml.Node) {
 			below.inBase64 = y.inBase64 || y.holdsBase64(n, n.Content[i-1].Value)
 		}
 		below.walk(child)
+	}
+}
+
+// markDecoded marks the fields in and below a node that an alias repeats in a place for base64.
+func (y yamlScan) markDecoded(n *yaml.Node) {
+	if n == nil || y.decoded[n] {
+		return
+	}
+	y.decoded[n] = true
+	if f := y.byNode[n]; f != nil {
+		f.base64 = true
+	}
+	y.markDecoded(n.Alias)
+	for _, child := range n.Content {
+		y.markDecoded(child)
 	}
 }
 
@@ -151,6 +173,7 @@ func (y yamlScan) addScalar(n *yaml.Node) {
 	f.write = l.write
 	f.base64 = y.inBase64 && !y.isKey || n.Tag == "!!binary"
 	y.setReader(f)
+	y.byNode[n] = f
 	y.fields = append(y.fields, f)
 }
 
