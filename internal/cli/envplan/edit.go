@@ -187,17 +187,20 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 	}
 	e.Update = true
 	e.Unchanged = ed.unchanged(plan)
+	changed := slices.DeleteFunc(slices.Clone(plan.Stores), func(st dotenv.Store) bool { return e.Unchanged[st.Key] })
+	if !ed.old.Generated {
+		if err := CheckUnreadable(e, plan.Template, changed); err != nil {
+			return err
+		}
+	}
 	now, err := e.Resolve(ctx, ed.c, ed.planner.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
 	if err != nil && (now.References == nil || slices.ContainsFunc(now.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeDenied })) { // Only changes need rights.
 		return err
 	}
 	var ops []dsv.Op
 	var faults []dsv.Fault
-	for _, st := range plan.Stores {
+	for _, st := range changed {
 		op, own := dsv.Op{Kind: dsv.OpCreate, Key: st.Key, Value: st.Value, IfVersion: new(uint64)}, ed.ownReference(st.Key.String())
-		if e.Unchanged[st.Key] {
-			continue
-		}
 		i := slices.IndexFunc(e.Parsed.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == st.Key })
 		switch f := (dsv.Fault{Line: st.Line, Name: st.Key.String(), Code: dsv.CodeVersionMismatch}); {
 		case own == nil && now.References[i].Version > 0:
