@@ -42,8 +42,8 @@ func Leaks(item Item, items []Item) []string {
 	return nil
 }
 
-// JointWarnings reports the exceptions in the named roles that another of those roles undoes. It finds the roles in items.
-func JointWarnings(names []string, items []Item) []string {
+// JointLeaks reports the exceptions in the named roles that another of those roles undoes. It finds the roles in items.
+func JointLeaks(names []string, items []Item) []string {
 	return auth.JointLeaks(rolesNamed(names, items))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/secretio"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/signing"
 	"github.com/dsvault/dsv/internal/auth"
@@ -32,6 +33,7 @@ func New(a *cmdutil.App) *cobra.Command {
 func tokenCreate(a *cmdutil.App) *cobra.Command {
 	var r auth.TokenRequest
 	var out string
+	var q prompt.Question
 	cmd := signing.Command(a, &cobra.Command{
 		Use: "create NAME {--role ROLE | --prefix NS --verb VERB,…}", Short: "Create a token, and show its text once", Args: cmdutil.Args(0, 1),
 		Long: `Create a token. An admin token signs the change on this machine, and is never
@@ -68,8 +70,11 @@ token for one prefix:
 		}
 		if len(r.Roles) > 1 {
 			items, _ := signing.PolicyItems(cmd.Context(), a) // Creating a token must work without a token that can list roles.
-			for _, warning := range policyfile.JointWarnings(r.Roles, items) {
-				a.Note("warning: token %s: %s", r.Name, warning)
+			if leaks := policyfile.JointLeaks(r.Roles, items); len(leaks) > 0 {
+				a.Note("%s", strings.Join(leaks, "\n"))
+				if err := q.Ask(r.Name, "these roles together grant more than they seem to. Correct them, or confirm that it is meant"); err != nil {
+					return err
+				}
 			}
 		}
 		file, err := prepareTokenFile(cmd.Context(), out)
@@ -121,7 +126,7 @@ token for one prefix:
 	f.DurationVar(&r.TTL, "ttl", r.TTL, "lifetime, like 30d or 12h; 0d never expires")
 	f.BoolVar(&r.EndToEnd, "end-to-end", false, "make a token for protected prefixes, which no node ever sees: see dsvctl protect --help")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
-	return cmd
+	return q.Register(a, cmd)
 }
 
 // prepareTokenFile returns the file that a new token will go to, or nil for no name. It never replaces another token.
