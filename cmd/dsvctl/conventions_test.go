@@ -28,7 +28,7 @@ var withoutJSON = map[string]string{
 // For every other such command, a script must show that it stops without --yes.
 var undoable = map[string]string{
 	"secret undelete": "a delete undoes it", "secret copy": "it adds versions", "env encrypt": "it adds versions", "env edit": "it adds versions",
-	"env render":  "it adds versions",
+	"env render": "it adds versions", "secret rollback": "it adds versions",
 	"role update": "another update undoes it", "rotate init": "it only prints statements", "restore": "it overwrites no data",
 	"context add": "context delete undoes it", "context delete": "context add undoes it", "setup": "--forget undoes it",
 	"role create": "a delete undoes it", "issuer create": "a delete undoes it", "binding create": "a delete undoes it",
