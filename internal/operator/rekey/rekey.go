@@ -49,10 +49,9 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 	if err != nil {
 		return err
 	}
+	isInUse := bytes.Equal((*keys)[i], fresh)
 	switch {
-	case bytes.Equal((*keys)[i], fresh):
-		d.Printf("WARNING: this run creates no new key. It finishes an earlier run, whose key is already in use. " +
-			"If somebody has seen THAT key, run this command once more, or they keep their access.")
+	case isInUse:
 		err = l.Spread(ctx)
 	case setup.ChainHasKey(l.Found.Configs, fresh):
 		return failure.Conflict(path+".new", "is left from an earlier run, and has a key that was used before, so nothing was done: "+
@@ -74,19 +73,21 @@ func Replace(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, no
 	if err := disk.SyncDir(filepath.Dir(path)); err != nil {
 		return failure.File(path, err)
 	}
+	if isInUse { // This copy of the directory may have kept the very key that somebody has seen.
+		d.Printf("finished an earlier run, whose key is replaced next")
+		return Replace(ctx, d, key, node)
+	}
 	if node == "" {
 		d.Printf("The new key is %s: put it into its safe, and delete it here. A restore from earlier backups brings the old key back.", path)
 		d.Printf("IF SOMEBODY HAS SEEN THE OLD KEY: changes that were made with it remain in effect. " +
 			"Revoke all tokens in dsvctl token list that you do not know, and see docs/operate/keys.md#an-operator-key-was-stolen.")
-		d.Printf("The fingerprint is now %s. Put it into both safes, and update all copies of this directory and of %s: "+
+		d.Printf("The fingerprint is now %s. Put it into both safes, and give the key custodians and your own backup jobs %s: "+
 			"see docs/operate/keys.md.", d.Topology.Fingerprint, d.Layout().CustodianCluster())
 		warnOfUnawareMembers(ctx, d, key, l.Found.Config)
 	} else {
 		d.Printf("The key of %s is now %s. Copy it to the node, next to its %s, and restart the node, "+
 			"which is out of service until then.", node, path, setup.ConfigFile)
 		warnOfUnmarkedHost(d, node)
-		d.Printf("Update all copies of this directory: with an older copy, dsvctl log rebuild would trust whoever has the old key. " +
-			"See docs/operate/keys.md.")
 		protect.PrintFingerprint(d)
 	}
 	return nil

@@ -140,5 +140,13 @@ func TestALeftOverKeyNeverCountsAgain(t *testing.T) {
 		}
 		setuptest.Must(t, os.Remove(file+".new"))
 		setuptest.Must(t, rekey.Replace(t.Context(), r, key, node))
+
+		inUse, err := os.ReadFile(file)
+		setuptest.Must(t, err)
+		setuptest.Must(t, os.WriteFile(file+".new", inUse, 0o600))
+		setuptest.Must(t, rekey.Replace(t.Context(), r, key, node))
+		if now, _ := os.ReadFile(file); bytes.Equal(now, inUse) {
+			t.Errorf("%s: the key that was in use has stayed", file)
+		}
 	}
 }

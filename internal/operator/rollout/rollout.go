@@ -135,9 +135,7 @@ func (r *Rollout) Repair(ctx context.Context) error {
 			return err
 		}
 		if !sleep.For(ctx, time.Second) {
-			// The machines are installed, and that may be the very step that brings Kafka back.
-			r.Printf("WARNING: the ACLs and topics were not checked, because Kafka does not answer. Run this again once it does")
-			return nil
+			return unfinished("the machines are installed, but the ACLs and topics were not checked, because Kafka does not answer")
 		}
 	}
 }

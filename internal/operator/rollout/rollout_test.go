@@ -253,11 +253,8 @@ func TestRepairSaysThatKafkaDoesNotAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(setup.InService, "used used used")
 		s.lagging = true
-		r := s.rollout()
-		var said string
-		r.Printf = func(format string, _ ...any) { said += format }
-		if err := r.Repair(t.Context()); err != nil || !strings.Contains(said, "were not checked") {
-			t.Errorf("%v after %q", err, said)
+		if err := s.rollout().Repair(t.Context()); err == nil || !strings.Contains(err.Error(), "were not checked") {
+			t.Errorf("got %v", err)
 		}
 	})
 }
