@@ -46,7 +46,7 @@ func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 		if w.changeMembers(context.Background(), &out, ch) == nil {
 			w.t.Fatal("it ends without the new machine")
 		}
-		for _, want := range []string{"Copy ", " as /etc/dsv", "The thief still has", "to the key custodians", "update every other copy"} {
+		for _, want := range []string{"Copy ", " as /etc/dsv", "The thief still has", "to the key custodians"} {
 			if !strings.Contains(out.String(), want) {
 				w.t.Errorf("the second run does not say %q", want)
 			}

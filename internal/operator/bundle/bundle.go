@@ -73,6 +73,10 @@ type Manifest struct {
 	BackupJob *BackupJob `yaml:"backup_job,omitempty"`
 	// Earlier has the SettingsSums of the machine's earlier bundles from the same directory.
 	Earlier []string `yaml:"earlier,omitempty"`
+	// EarlierAuthorities has the certificates of the CAs that the directory has had before, in PEM form.
+	EarlierAuthorities string `yaml:"earlier_authorities,omitempty"`
+	// Peers has the addresses of the other machines' processes, with which the node must still connect after a change of the CAs.
+	Peers []string `yaml:"peers,omitempty"`
 }
 
 // ValidName reports whether a bundle can have a file of this name.

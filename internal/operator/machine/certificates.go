@@ -5,10 +5,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"net"
+	"strings"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 )
 
 // ProbeTime bounds one attempt to reach a port.
@@ -37,6 +41,19 @@ func parseCertificates(text []byte) []*x509.Certificate {
 		}
 	}
 	return all
+}
+
+// Leaf returns the certificate of the process that has a folder, or nil.
+func Leaf(folder bundle.Folder) *x509.Certificate {
+	if chain := parseCertificates(folder[bundle.CertFile]); len(chain) > 0 {
+		return chain[0]
+	}
+	return nil
+}
+
+// NamesOf returns the host names and addresses for which a certificate is valid, in lower case.
+func NamesOf(cert *x509.Certificate) []string {
+	return append(lists.Map(cert.DNSNames, strings.ToLower), lists.Map(cert.IPAddresses, net.IP.String)...)
 }
 
 // idOf returns whom a chain names, or the zero ID.

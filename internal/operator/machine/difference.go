@@ -49,7 +49,7 @@ func (s State) Compare(b *bundle.Bundle, replace []string) ([]Difference, error)
 
 func (p *Process) compare(role bundle.Role, b *bundle.Bundle, replace []string) (Difference, error) {
 	offered := b.Folders[role]
-	id, err := checkIdentity(role, Services[role].Folder, p.Texts, offered)
+	id, err := checkIdentity(role, Services[role].Folder, p.Texts, b)
 	if err != nil {
 		return Difference{}, err
 	}

@@ -63,6 +63,11 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 		return err
 	}
 	for _, c := range changes {
+		if err := c.checkPeers(ctx, b.Peers); err != nil {
+			return err
+		}
+	}
+	for _, c := range changes {
 		if err := m.apply(ctx, c, b.Manifest); err != nil {
 			return err
 		}
@@ -122,7 +127,7 @@ func (m *Machine) plan(b *bundle.Bundle, replace []string) ([]*change, error) {
 		if _, err := m.program(); err != nil && role != bundle.Broker {
 			return nil, err
 		}
-		c, err := compare(role, m.Path(Services[role].Folder), b.Folders[role], replace)
+		c, err := compare(role, m.Path(Services[role].Folder), b, replace)
 		if err != nil {
 			return nil, err
 		}
@@ -163,12 +168,13 @@ func replaceWord(name string) string {
 }
 
 // compare plans the change of one folder. It refuses the folder of another process.
-func compare(role bundle.Role, dir string, offered bundle.Folder, replace []string) (*change, error) {
+func compare(role bundle.Role, dir string, b *bundle.Bundle, replace []string) (*change, error) {
+	offered := b.Folders[role]
 	installed, err := readInstalled(dir, offered)
 	if err != nil {
 		return nil, err
 	}
-	id, err := checkIdentity(role, dir, installed, offered)
+	id, err := checkIdentity(role, dir, installed, b)
 	if err != nil {
 		return nil, err
 	}
@@ -190,8 +196,10 @@ func compare(role bundle.Role, dir string, offered bundle.Folder, replace []stri
 	return c, nil
 }
 
-// checkIdentity returns whom the offered certificate names. It refuses if the folder dir is that of another process.
-func checkIdentity(role bundle.Role, dir string, installed, offered bundle.Folder) (identity.ID, error) {
+// checkIdentity returns whom the offered certificate names. It refuses if the folder dir is that of another process
+// or cluster.
+func checkIdentity(role bundle.Role, dir string, installed bundle.Folder, b *bundle.Bundle) (identity.ID, error) {
+	offered := b.Folders[role]
 	loaded, err := identity.FromPEM(offered[bundle.CAFile], offered[bundle.CertFile], offered[bundle.KeyFile])
 	if err != nil {
 		return identity.ID{}, refusal("the %s could not use the bundle's certificate: %v", role, err)
@@ -203,7 +211,18 @@ func checkIdentity(role bundle.Role, dir string, installed, offered bundle.Folde
 			"To reuse this machine, stop that process, and move its folder and its data away",
 			dir, describe(present), present.Cluster, describe(id), id.Cluster)
 	}
-	return id, nil
+	presentCluster, offeredCluster := ClusterOf(installed), ClusterOf(offered)
+	if presentCluster != "" && offeredCluster != "" && presentCluster != offeredCluster {
+		return id, refusal("%s belongs to the cluster with the id %.12s, and the bundle is for another one, with %.12s. "+
+			"See docs/runbooks/directory-lost.md", dir, presentCluster, offeredCluster)
+	}
+	return id, checkAuthorities(b, role, installed)
+}
+
+// ClusterOf returns the id of the cluster that the configuration in a folder names, or "".
+func ClusterOf(folder bundle.Folder) string {
+	cfg, _ := config.Parse(folder[bundle.ConfigFile], Services[bundle.Node].Folder, nil) // A fault elsewhere does not matter.
+	return cfg.Cluster.ID
 }
 
 // earlierBrokerSettings returns what release 0.4 wrote in the place of a broker's settings.

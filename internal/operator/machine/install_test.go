@@ -137,7 +137,10 @@ func TestInstallLosesNothing(t *testing.T) {
 
 	f.refuses(decoded(r.Bundle(r.Machines()[1])), "belongs to keeper k1", ReplaceAll)
 	namesake := newCluster(t)
-	f.refuses(decoded(namesake.Renewal(namesake.Machines()[0])), "trusts none")
+	f.refuses(decoded(namesake.Renewal(namesake.Machines()[0])), "of another cluster")
+	for _, replace := range [][]string{nil, {ReplaceNone}, {ReplaceCertificates}, {ReplaceAll}} {
+		f.refuses(decoded(namesake.Bundle(namesake.Machines()[0])), "of another cluster", replace...)
+	}
 
 	f.write("/etc/dsv/dsv.yaml", f.files()["/etc/dsv/dsv.yaml"]+"# mine\n")
 	must(t, r.Renew(0))

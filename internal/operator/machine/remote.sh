@@ -52,6 +52,13 @@ describe_service() {
 	done
 }
 
+# read_folder FOLDER NAME... prints an archive of those of the files that exist, on one line. It follows no link among them.
+read_folder() {
+	folder=$1
+	shift
+	echo "folder $(tar -C "$folder" --ignore-failed-read --hard-dereference --exclude './*/*' -cf - "$@" 2>/dev/null | base64 --wrap 0)"
+}
+
 # upload NAME SHA256 stores a package.
 upload() {
 	mkdir -p $uploads

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
@@ -20,12 +21,34 @@ import (
 // reloadTime is how long a running process gets to load new certificates.
 const reloadTime = 4 * identity.PollInterval
 
-// renew replaces the certificates of the installed processes, and waits until those that run show the new ones.
+// renew replaces the certificates of the installed processes, and waits until those that run show the new ones. If one
+// does not, all get their old files back.
 func (m *Machine) renew(ctx context.Context, b *bundle.Bundle) error {
-	changes, err := m.planRenewal(b)
+	changes, err := m.planRenewal(ctx, b)
 	if err != nil {
 		return err
 	}
+	err = m.writeRenewal(changes)
+	for _, c := range changes {
+		if err == nil {
+			err = m.awaitReload(ctx, c, b.Manifest)
+		}
+	}
+	if err == nil && slices.ContainsFunc(changes, (*change).isInvisible) {
+		sleep.For(ctx, identity.PollInterval+time.Second) // The next step of a change of the CA may follow at once.
+		return ctx.Err()
+	}
+	hasExpired := func(c *change) bool { return !isCurrent(Leaf(c.installed)) }
+	if err == nil || slices.ContainsFunc(changes, hasExpired) { // With expired files, no process would serve again.
+		return err
+	}
+	if undoErr := m.writeRenewal(lists.Map(changes, (*change).reversed)); undoErr != nil {
+		return errors.Join(err, undoErr)
+	}
+	return fmt.Errorf("the old files are back, because %w", err)
+}
+
+func (m *Machine) writeRenewal(changes []*change) error {
 	for _, c := range changes {
 		owner, err := m.renewalOwner(c)
 		if err != nil {
@@ -35,14 +58,20 @@ func (m *Machine) renew(ctx context.Context, b *bundle.Bundle) error {
 			return err
 		}
 	}
-	var errs []error
-	for _, c := range changes {
-		errs = append(errs, m.awaitReload(ctx, c, b.Manifest))
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
-func (m *Machine) planRenewal(b *bundle.Bundle) ([]*change, error) {
+// isInvisible reports whether a node or keeper gets only other CAs, of which its handshake shows nothing.
+func (c *change) isInvisible() bool {
+	return c.role != bundle.Broker && slices.Equal(c.replaced, []string{bundle.CAFile})
+}
+
+// reversed returns the change that undoes c.
+func (c *change) reversed() *change {
+	return &change{role: c.role, who: c.who, dir: c.dir, installed: c.files, files: c.installed}
+}
+
+func (m *Machine) planRenewal(ctx context.Context, b *bundle.Bundle) ([]*change, error) {
 	var changes []*change
 	for _, role := range bundle.Roles {
 		dir := m.Folder(role)
@@ -55,11 +84,14 @@ func (m *Machine) planRenewal(b *bundle.Bundle) ([]*change, error) {
 		case dir == "":
 			return nil, refusal("no %s is installed in %s. Run dsvctl install", role, m.Path(Services[role].Folder))
 		}
-		c, err := compare(role, dir, b.Folders[role], []string{ReplaceCertificates})
+		c, err := compare(role, dir, b, []string{ReplaceCertificates})
 		if err != nil {
 			return nil, err
 		}
 		if err := c.checkSuccession(); err != nil {
+			return nil, err
+		}
+		if err := c.checkPeers(ctx, b.Peers); err != nil {
 			return nil, err
 		}
 		changes = append(changes, c)
@@ -67,23 +99,22 @@ func (m *Machine) planRenewal(b *bundle.Bundle) ([]*change, error) {
 	return changes, nil
 }
 
-// checkSuccession refuses certificates from a stale copy of the cluster directory, or from a namesake of the cluster.
+// checkSuccession refuses to replace a certificate unasked if that loses something.
 func (c *change) checkSuccession() error {
-	const advice = "Use the newest copy of the cluster directory. If this is it, run dsvctl install --replace certificates"
-	trusted := parseCertificates(c.installed[bundle.CAFile])
-	isTrusted := func(ca *x509.Certificate) bool { return slices.ContainsFunc(trusted, ca.Equal) }
-	if !slices.ContainsFunc(parseCertificates(c.files[bundle.CAFile]), isTrusted) {
-		return refusal("%s trusts none of the CAs in the new files. %s", c.who, advice)
+	present := Leaf(c.installed)
+	switch {
+	case present == nil:
+		return nil
+	case !IsIssuedFor(present, idOf([]*x509.Certificate{c.leaf()}).Cluster):
+		return refusal("%s has a certificate that DSV has not issued. To give that up, run dsvctl install --replace certificates", c.who)
+	case present.NotBefore.After(c.leaf().NotBefore):
+		return refusal("%s has a newer certificate already. Check this workstation's clock, and run dsvctl certs renew --push", c.who)
 	}
-	present := parseCertificates(c.installed[bundle.CertFile])
-	if len(present) > 0 && present[0].NotBefore.After(c.leaf().NotBefore) {
-		return refusal("%s has a newer certificate already. %s", c.who, advice)
-	}
-	return nil
+	return c.checkNames()
 }
 
 // leaf returns the new certificate, which compare has checked.
-func (c *change) leaf() *x509.Certificate { return parseCertificates(c.files[bundle.CertFile])[0] }
+func (c *change) leaf() *x509.Certificate { return Leaf(c.files) }
 
 // renewalOwner returns who reads the present key, since a process that was installed by hand may have any user.
 func (m *Machine) renewalOwner(c *change) (Owner, error) {
@@ -125,7 +156,7 @@ func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Ma
 			return nil
 		}
 		if !sleep.For(ctx, time.Second) {
-			return fmt.Errorf("%s has the new certificate in %s, but does not use it. See docs/runbooks/node-down.md#the-node-refuses-a-file", c.who, c.dir)
+			return fmt.Errorf("%s did not take the new certificate in %s. See docs/runbooks/node-down.md#the-node-refuses-a-file", c.who, c.dir)
 		}
 	}
 }

@@ -65,17 +65,11 @@ func (p *Process) IsNew() bool { return !p.Enabled && !p.Runs() }
 func (p *Process) RunsPackagedProgram() bool { return p.Program == "" || p.Program == packagedProgram }
 
 // Certificate returns the certificate in the folder, or nil.
-func (p *Process) Certificate() *x509.Certificate {
-	if chain := parseCertificates(p.Texts[bundle.CertFile]); len(chain) > 0 {
-		return chain[0]
-	}
-	return nil
-}
+func (p *Process) Certificate() *x509.Certificate { return Leaf(p.Texts) }
 
 // Accepts reports whether a certificate is valid now, by the CAs in the folder.
 func (p *Process) Accepts(cert *x509.Certificate) bool {
-	isIssuer := func(ca *x509.Certificate) bool { return cert.CheckSignatureFrom(ca) == nil }
-	return cert != nil && time.Now().Before(cert.NotAfter) && slices.ContainsFunc(parseCertificates(p.Texts[bundle.CAFile]), isIssuer)
+	return isCurrent(cert) && Authorities(parseCertificates(p.Texts[bundle.CAFile])).IssuerOf(cert) != nil
 }
 
 // Survey returns the state of a host, and changes nothing there.

@@ -111,8 +111,8 @@ func TestCompareReplacesUnaskedOnlyWhatLosesNothing(t *testing.T) {
 	expect("[certificates] [dsv.yaml log.key] []")
 
 	namesake := newCluster(t)
-	_, err := f.survey(time.Now()).Compare(decoded(namesake.Bundle(namesake.Machines()[0])), nil)
-	if !strings.Contains(fmt.Sprint(err), "trusts none of the CAs in the new files") {
+	_, err := f.survey(time.Now()).Compare(decoded(namesake.Bundle(namesake.Machines()[0])), []string{ReplaceAll})
+	if !strings.Contains(fmt.Sprint(err), "the bundle is of another cluster") {
 		t.Errorf("the directory of another cluster gave %v", err)
 	}
 }

@@ -212,7 +212,6 @@ func announce(d *setup.Directory, key ed25519.PrivateKey, ch Change) ([]*reports
 	d.Printf("When this command has finished, give %s to the key custodians. "+
 		"Once half of the nodes in their key files are removed or down, "+
 		"they need it for dsvctl unseal KEY --cluster cluster.yaml.", d.Layout().CustodianCluster())
-	d.Printf("Then update every other copy of %s: see docs/operate/members.md", d.Dir)
 	if ch.Compromised {
 		d.Printf("The thief still has a certificate, the log key and maybe tokens: " +
 			"afterwards continue with step 2 of docs/runbooks/machine-stolen.md")

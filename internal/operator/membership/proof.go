@@ -90,6 +90,13 @@ func ProvenClient(ctx context.Context, d *setup.Directory, members []config.Memb
 	return client.New(client.Config{Endpoints: endpoints, CAFile: d.Layout().CACert(), TokenFile: tokenFile, Once: true})
 }
 
+// AskConfigs returns the member key that the peer at an address has proved, and the CONFIGs that it claims, unverified.
+// It needs neither a token nor a valid certificate. A sealed node only proves its key.
+func AskConfigs(ctx context.Context, address string) (key []byte, configs [][]byte, _ error) {
+	key, cluster, err := queryPeer(ctx, address)
+	return key, cluster.Configs, err
+}
+
 // queryPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an
 // error.
 func queryPeer(ctx context.Context, address string) (key []byte, cluster direct.Cluster, _ error) {

@@ -89,6 +89,33 @@ func (d *Directory) Machines() []Machine {
 	return all
 }
 
+// Folders returns the folder that the directory has for each of the machine's processes.
+func (m Machine) Folders() map[bundle.Role]string {
+	folders := map[bundle.Role]string{}
+	for _, p := range m.processes {
+		folders[p.role] = p.folder
+	}
+	return folders
+}
+
+// peersOf returns the addresses to which a machine's node connects with the cluster's certificates. It leaves out
+// those of the same machine, and of compromised ones.
+func (d *Directory) peersOf(m Machine) []string {
+	if m.Node() == "" {
+		return nil
+	}
+	addresses := lists.Map(d.Topology.Nodes, func(n Node) string { return n.Address(n.Ports.Peer) })
+	for _, k := range d.Topology.Keepers.Keepers {
+		addresses = append(addresses, k.Addr)
+	}
+	if d.Topology.bundlesBrokers() {
+		addresses = append(addresses, d.Topology.Log.Brokers...)
+	}
+	return slices.DeleteFunc(addresses, func(address string) bool {
+		return strings.EqualFold(hostOf(address), m.Host) || Exists(d.Layout().CompromiseMark(hostOf(address)))
+	})
+}
+
 // portOf returns the port of an address that Topology.Check has accepted.
 func portOf(address string) uint16 {
 	_, text, _ := net.SplitHostPort(address)
@@ -114,6 +141,7 @@ func (d *Directory) Renewal(m Machine) ([]byte, error) {
 func (d *Directory) archive(m Machine, manifest bundle.Manifest) ([]byte, error) {
 	b := &bundle.Bundle{Manifest: manifest, Folders: map[bundle.Role]bundle.Folder{}}
 	defer b.Wipe()
+	b.EarlierAuthorities, b.Peers = string(d.EarlierAuthorities()), d.peersOf(m)
 	for _, p := range m.processes {
 		if b.Folders[p.role] != nil {
 			return nil, fmt.Errorf("it runs more than one %s, and a bundle has one: copy its folders by hand", p.role)

@@ -93,17 +93,21 @@ func (d *Directory) DropCA() error {
 	return d.changeCA(done, func(ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()
 		for _, o := range d.subjects() {
-			f := Identity(o.dir)
-			cert, _ := textfile.Read(f.Cert)
-			key, _ := textfile.Read(f.Key)
-			_, err := identity.FromPEM(next.PEM(), cert, key)
-			clear(key)
-			if err != nil {
-				return nil, failure.Conflict(f.Cert, "is missing, or still depends on the older CA: run dsvctl certs renew first")
+			if !isSignedBy(next, o.dir) {
+				return nil, failure.Conflict(Identity(o.dir).Cert, "is missing, or still depends on the older CA: run dsvctl certs renew first")
 			}
 		}
 		return next, nil
 	})
+}
+
+// isSignedBy reports whether a folder has a usable certificate from ca, or from another CA that this trusts.
+func isSignedBy(ca *identity.CA, folder string) bool {
+	cert, _ := textfile.Read(Identity(folder).Cert) // A file that cannot be read is not usable.
+	key, _ := textfile.Read(Identity(folder).Key)
+	defer clear(key)
+	_, err := identity.FromPEM(ca.PEM(), cert, key)
+	return err == nil
 }
 
 // changeCA replaces the CAs and gives everybody the new ca.crt. Run again, it
@@ -117,24 +121,33 @@ func (d *Directory) changeCA(done string, change func(*identity.CA) (*identity.C
 	if err != nil {
 		return err
 	}
+	if err := d.RememberAuthorities(old.PEM()); err != nil {
+		return err
+	}
 	if err := ca.Save(d.Layout().CA()); err != nil {
 		return err
 	}
 	if !bytes.Equal(ca.PEM(), old.PEM()) {
 		d.noteMade(d.Layout().CACert())
 	}
-	for _, o := range d.subjects() {
-		if err := d.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
-			return err
-		}
-	}
-	if _, err := d.WriteCustodianCluster(); err != nil {
+	if err := d.spreadAuthorities(ca.PEM()); err != nil {
 		return err
 	}
 	if d.made == 0 {
 		return failure.Conflict(d.Layout().CACert(), done)
 	}
 	return nil
+}
+
+// spreadAuthorities gives every folder, and the custodians' file, the text of ca.crt.
+func (d *Directory) spreadAuthorities(text []byte) error {
+	for _, o := range d.subjects() {
+		if err := d.write(Identity(o.dir).CA, text, 0o644); err != nil {
+			return err
+		}
+	}
+	_, err := d.WriteCustodianCluster()
+	return err
 }
 
 // subject is a process, or the operator, that has a certificate.

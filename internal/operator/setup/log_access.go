@@ -96,8 +96,13 @@ func (d *Directory) NewestLog(ctx context.Context) (commitlog.Config, meta.Confi
 
 // adminConfig returns what it takes to reach Kafka as the operator, without the key of the records.
 func (d *Directory) adminConfig() (commitlog.Config, error) {
+	return d.adminConfigWith(d.Layout().Operator())
+}
+
+// adminConfigWith is adminConfig with the certificate in a folder.
+func (d *Directory) adminConfigWith(folder string) (commitlog.Config, error) {
 	operator := d.OperatorConfig()
-	id, err := identity.Load(operator.Identity)
+	id, err := identity.Load(Identity(folder))
 	if err != nil {
 		return commitlog.Config{}, err
 	}

@@ -61,12 +61,27 @@ func (k OwnKafka) ID() string { return k.dir.Topology.kafkaID() }
 
 // AwaitInSync is commitlog.Admin.AwaitInSync.
 func (k OwnKafka) AwaitInSync(ctx context.Context, absent ...int32) error {
-	admin, err := k.dir.KafkaAdmin()
+	cfg, err := k.dir.adminConfigWith(k.trustedFolder())
+	if err != nil {
+		return err
+	}
+	admin, err := commitlog.NewAdmin(cfg)
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	return admin.AwaitInSync(ctx, absent...)
+}
+
+// trustedFolder returns the folder with a certificate that the brokers accept. If the operator's is from a later CA than
+// theirs, as after the loss of the directory, they accept it only after the very restarts that wait for them.
+func (k OwnKafka) trustedFolder() string {
+	files := k.dir.Layout()
+	ca, err := k.dir.loadCA()
+	if err == nil && isSignedBy(ca.WithoutOthers(), files.Operator()) && !isSignedBy(ca.WithoutOthers(), files.Broker()) && isSignedBy(ca, files.Broker()) {
+		return files.Broker()
+	}
+	return files.Operator()
 }
 
 // AllowNodes gives the nodes their ACLs, and takes away those that they and the keepers must not have.

@@ -35,6 +35,12 @@ func (d *Directory) noteSettings(b *bundle.Bundle, current []string) error {
 	return nil
 }
 
+// HasSent reports whether a bundle of this directory has had a file of settings.
+func (d *Directory) HasSent(file []byte) bool {
+	text, _ := textfile.Read(d.Layout().sentSettings()) // Without the list, it has sent nothing.
+	return strings.Contains(string(text), bundle.Sum(file))
+}
+
 // appendLines adds lines with a common end to a file, in one write, since several bundles are made at once. It ignores
 // a failure, as on a disk that is read-only: a later change of these settings then only needs --replace.
 func appendLines(path string, beginnings []string, end string) {

@@ -18,7 +18,7 @@ import (
 )
 
 // site is a workstation and some machines, each a temporary folder with a loopback address. Scripts stand in for ssh
-// and sudo, and keep the changes of dpkg and apt-get inside these folders. systemd's tools create the users and enable
+// and sudo, and keep the work of dpkg, apt-get and tar inside these folders. systemd's tools create the users and enable
 // the units there, and boot starts them.
 type site struct {
 	shell   // of the workstation
@@ -32,6 +32,9 @@ export MACHINE="$SITE/$1"
 cd "$MACHINE" 2>/dev/null || { echo "ssh: connect to host $1: No route to host" >&2; exit 255; }
 exec sh -c "$2"`,
 	"sudo": `exec "$@"`,
+	// On a machine, dsvctl reads folders with tar -C.
+	"tar": `if [ "$1" = -C ] && [ "$MACHINE" != "$SITE/workstation" ]; then folder=$MACHINE$2 && shift 2 && set -- -C "$folder" "$@"; fi
+PATH=/usr/bin:/bin exec tar "$@"`,
 	// An empty package stands for the bare programs.
 	"dpkg": `[ -s "$2" ] && exec debian.sh "$MACHINE" dpkg "$@"
 install -d "$MACHINE/usr/bin" && ln "$SITE"/programs/* "$MACHINE/usr/bin"`,

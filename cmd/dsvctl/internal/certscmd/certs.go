@@ -2,6 +2,7 @@
 package certscmd
 
 import (
+	"context"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -10,17 +11,18 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// New returns the command dsvctl certs. It works on the cluster directory, and not on a running cluster.
+// New returns the command dsvctl certs.
 func New(a *cmdutil.App) *cobra.Command {
-	local := func(use, short, long string, run func(*setup.Directory) error) *cobra.Command {
-		return clusterdir.Command(a, &cobra.Command{Use: use, Short: short, Long: long, Args: cmdutil.Args(0, 0)},
-			func(r *setup.Directory, _ []string) error { return run(r) })
+	local := func(use, short, long string, run func(context.Context, *setup.Directory) error) *cobra.Command {
+		c := &cobra.Command{Use: use, Short: short, Long: long, Args: cmdutil.Args(0, 0)}
+		return clusterdir.Uncompared(a, c, func(r *setup.Directory, _ []string) error { return run(c.Context(), r) })
 	}
 	certs := local("certs", "Show when certificates expire; renew them or change their CA",
-		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(r *setup.Directory) error {
+		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(_ context.Context, r *setup.Directory) error {
 			list, err := r.Certificates()
 			if err != nil {
 				return err
@@ -33,17 +35,23 @@ func New(a *cmdutil.App) *cobra.Command {
 			})
 		})
 	certs.Example = "  dsvctl certs --dir prod"
-	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Directory) error {
+	add := local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(ctx context.Context, r *setup.Directory) error {
+		if err := clusterdir.Compare(ctx, a, r, reconcile.Options{}); err != nil {
+			return err
+		}
 		if err := r.AddCA(); err != nil {
 			return err
 		}
 		a.Note("Copy ca.crt to every machine (dsvctl certs push) and client, and people/cluster.yaml to the key custodians. " +
-			"Wait 20 seconds, then run dsvctl certs renew.")
+			"Then run dsvctl certs renew.")
 		return nil
 	})
 	add.Example = "  dsvctl certs authority add --dir prod"
 	var q prompt.Question
-	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(r *setup.Directory) error {
+	remove := local("remove", "Remove the older CA, once no certificate needs it", "", func(ctx context.Context, r *setup.Directory) error {
+		if err := clusterdir.Compare(ctx, a, r, reconcile.Options{DropsAuthority: true}); err != nil {
+			return err
+		}
 		if err := q.Ask(r.Dir, "removing the older CA from %s cannot be undone", r.Dir); err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
-	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
@@ -29,16 +29,30 @@ push does. This works even after the old certificates have expired.`,
 	clusterdir.CertificateLifeFlag(c.Flags(), &life)
 	push := c.Flags().Bool("push", false, "send them through SSH, and restart the brokers of dsv-kafka")
 	ssh := deploy.SSHFlag(a, c)
-	return clusterdir.Command(a, c, func(r *setup.Directory, _ []string) error {
+	return clusterdir.Uncompared(a, c, func(r *setup.Directory, _ []string) error {
+		if !*push {
+			return renewHere(c.Context(), a, r, life)
+		}
+		site := deploy.Site{App: a, SSH: ssh(), Dir: r, IsOpen: true}
+		if err := site.Compare(c.Context(), reconcile.Push{Renews: true}); err != nil {
+			return err
+		}
 		if err := r.Renew(life); err != nil {
 			return err
 		}
-		if !*push {
-			a.Note("To send them to the machines: dsvctl certs push --dir %s", setup.ShellWord(r.Dir))
-			return nil
-		}
-		return pushCertificates(c.Context(), a, r, nil, ssh())
+		return pushCertificates(c.Context(), site, nil)
 	})
+}
+
+func renewHere(ctx context.Context, a *cmdutil.App, r *setup.Directory, life time.Duration) error {
+	if err := clusterdir.Compare(ctx, a, r, reconcile.Options{}); err != nil {
+		return err
+	}
+	if err := r.Renew(life); err != nil {
+		return err
+	}
+	a.Note("To send them to the machines: dsvctl certs push --dir %s", setup.ShellWord(r.Dir))
+	return nil
 }
 
 func certsPush(a *cmdutil.App) *cobra.Command {
@@ -51,21 +65,30 @@ all machines. No other file changes. Nodes and keepers load them without a
 restart. Brokers of the package dsv-kafka that run with older ones are restarted,
 one at a time. It also works after the old certificates have expired.
 
-Exit codes: 0 every running process uses its new certificate; 6 some machines
-have failed; 7 all have, or a broker was not restarted.`,
+One machine goes first. If it would be locked out or does not take the new
+files, it keeps the old ones, and the others get nothing.
+
+Exit codes: 0 every running process uses its new certificate; 5 the push is
+unsafe, and was refused; 6 some machines have failed; 7 all or the first have,
+or a broker was not restarted.`,
 	}
 	ssh := deploy.SSHFlag(a, c)
-	return clusterdir.Command(a, c, func(r *setup.Directory, hosts []string) error {
-		return pushCertificates(c.Context(), a, r, hosts, ssh())
+	return clusterdir.Uncompared(a, c, func(r *setup.Directory, hosts []string) error {
+		site := deploy.Site{App: a, SSH: ssh(), Dir: r, IsOpen: true}
+		if err := site.Compare(c.Context(), reconcile.Push{Hosts: hosts}); err != nil {
+			return err
+		}
+		return pushCertificates(c.Context(), site, hosts)
 	})
 }
 
-func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, named []string, ssh machine.SSH) error {
+func pushCertificates(ctx context.Context, site deploy.Site, named []string) error {
+	a, r := site.App, site.Dir
 	machines, err := deploy.ChooseMachines(a, r, named)
 	if err != nil {
 		return err
 	}
-	steps, err := deploy.Site{App: a, SSH: ssh, Dir: r, IsOpen: true}.Rollout()
+	steps, err := site.Rollout()
 	if err != nil {
 		return err
 	}
@@ -76,7 +99,8 @@ func pushCertificates(ctx context.Context, a *cmdutil.App, r *setup.Directory, n
 	if len(named) == 0 {
 		hosts = append(hosts, brokers...)
 	}
-	d := deploy.Delivery{SSH: ssh, Archive: r.Renewal, Retry: "dsvctl certs push --dir " + setup.ShellWord(r.Dir)}
+	d := site.Renewal()
+	d.Retry = "dsvctl certs push --dir " + setup.ShellWord(r.Dir)
 	err = steps.ReloadBrokers(ctx, brokers, func() error {
 		return deploy.Deliver(ctx, a, d, deploy.MachinesAt(r, hosts))
 	})

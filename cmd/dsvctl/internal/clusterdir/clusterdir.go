@@ -15,11 +15,30 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/operator/configlog"
+	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// Command adds --dir to c, and sets run as its body. The directory is open while run runs.
+// Command adds --dir to c, and sets run as its body. The directory is open while run runs, and has been compared with
+// the cluster.
 func Command(a *cmdutil.App, c *cobra.Command, run func(r *setup.Directory, list []string) error) *cobra.Command {
+	return Uncompared(a, c, func(r *setup.Directory, list []string) error {
+		if err := Compare(c.Context(), a, r, reconcile.Options{}); err != nil {
+			return err
+		}
+		return run(r, list)
+	})
+}
+
+// Compare brings an open directory up to date, or refuses it. A command that sends files calls deploy.Site.Compare instead.
+func Compare(ctx context.Context, a *cmdutil.App, r *setup.Directory, o reconcile.Options) error {
+	o.IsOpen, o.Printf = true, a.Note
+	_, err := reconcile.Run(ctx, r, o)
+	return err
+}
+
+// Uncompared is Command for one that only shows the directory, or that compares it with options of its own.
+func Uncompared(a *cmdutil.App, c *cobra.Command, run func(r *setup.Directory, list []string) error) *cobra.Command {
 	dir := c.Flags().String("dir", "", "cluster directory, made by dsvctl init")
 	c.RunE = func(_ *cobra.Command, list []string) error {
 		if *dir == "" {

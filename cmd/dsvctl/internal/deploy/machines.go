@@ -85,6 +85,7 @@ type Delivery struct {
 	Flags   []string // of `dsvctl install`
 	Retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
 	Quiet   bool     // hides what the machines print, but not their warnings and errors
+	First   string   // a host that must succeed before the others get anything; empty for none
 }
 
 // advice says how to go on after some hosts have failed.
@@ -111,7 +112,8 @@ func (d Delivery) send(ctx context.Context, host string, archive []byte) (printe
 	return printed, err
 }
 
-// Deliver sends to all machines at once, and continues if some fail. It sends nothing unless each has an archive.
+// Deliver sends to d.First and then to all other machines at once, and continues if some of those fail. It sends nothing
+// unless each has an archive.
 func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.Machine) error {
 	a.Waiting.Stop()
 	var archives [][]byte
@@ -126,7 +128,7 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 
 	var mu sync.Mutex
 	var failed []string
-	lists.Parallel(machines, func(i int, m setup.Machine) {
+	deliver := func(i int, m setup.Machine) {
 		printed, err := d.send(ctx, m.Host, archives[i])
 		mu.Lock()
 		defer mu.Unlock()
@@ -134,6 +136,19 @@ func Deliver(ctx context.Context, a *cmdutil.App, d Delivery, machines []setup.M
 		if err != nil {
 			a.Note("%s: FAILED: %v", m.Host, err)
 			failed = append(failed, setup.ShellWord(m.Host))
+		}
+	}
+	first := slices.Index(HostsOf(machines), d.First)
+	if first >= 0 {
+		deliver(first, machines[first])
+	}
+	if len(failed) > 0 && len(machines) > 1 {
+		a.Note("The other machines got nothing, since the first has failed. Fix that and run this again, or name the others as HOST.")
+		return cmp.Or(ctx.Err(), error(exit.Error(exit.Unavailable)))
+	}
+	lists.Parallel(machines, func(i int, m setup.Machine) {
+		if i != first {
+			deliver(i, m)
 		}
 	})
 	if len(failed) == 0 || ctx.Err() != nil {

@@ -14,11 +14,13 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/doctor"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/rollout"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -49,7 +51,26 @@ type Site struct {
 	Replace []string
 	// IsOpen says that the command has locked the directory already.
 	IsOpen bool
+
+	// first is a machine that Compare has reached, on which a change of certificates is tried.
+	first string
 }
+
+// Compare brings the directory up to date with the cluster, or refuses it. It must come before a push.
+func (s *Site) Compare(ctx context.Context, push reconcile.Push) error {
+	push.Machines, push.ClientCA = s.SSH, []byte(s.App.Settings.CAPEM)
+	if s.App.Settings.CA != "" {
+		push.ClientCA, _ = textfile.Read(s.App.Settings.CA) // Without that file, this workstation is no client.
+	}
+	answered, err := reconcile.Run(ctx, s.Dir, reconcile.Options{Push: &push, IsOpen: s.IsOpen, Printf: s.App.Note})
+	if len(answered) > 0 {
+		s.first = answered[0]
+	}
+	return err
+}
+
+// Renewal returns the delivery of the certificates alone.
+func (s Site) Renewal() Delivery { return Delivery{SSH: s.SSH, Archive: s.Dir.Renewal, First: s.first} }
 
 // Delivery returns the delivery of the whole bundles. With start, it also starts the processes that are new.
 func (s Site) Delivery(start bool) Delivery {
@@ -59,6 +80,9 @@ func (s Site) Delivery(start bool) Delivery {
 	}
 	if len(s.Replace) > 0 {
 		d.Flags = append(d.Flags, "--replace", strings.Join(s.Replace, ","))
+	}
+	if slices.Contains(s.Replace, machine.ReplaceCertificates) || slices.Contains(s.Replace, machine.ReplaceAll) {
+		d.First = s.first
 	}
 	return d
 }
@@ -171,7 +195,9 @@ func (s Site) installFiles(ctx context.Context, host string, replace []string) e
 }
 
 func (s Site) pushCertificates(ctx context.Context, hosts []string) error {
-	return Deliver(ctx, s.App, Delivery{SSH: s.SSH, Archive: s.Dir.Renewal, Quiet: true}, MachinesAt(s.Dir, hosts))
+	d := s.Renewal()
+	d.Quiet = true
+	return Deliver(ctx, s.App, d, MachinesAt(s.Dir, hosts))
 }
 
 // tokenFile returns the token with which the nodes are asked for the status. Only the flag replaces the directory's,

@@ -33,7 +33,7 @@ func NewInit(a *cmdutil.App) *cobra.Command {
 	f := InitFlags{Options: setup.Options{Bundles: true}}
 	run := func(ctx context.Context) error { return setup.Run(ctx, f.Options, a.Steps()) }
 	c := f.Command(a, run, &cobra.Command{
-		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
+		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … | --from HOST)",
 		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
 		Long: `Create all files of a new cluster in one directory, and write its first records
 to Kafka. An interrupted run can be repeated with --dir alone: it continues
@@ -47,8 +47,12 @@ With --backups, dsvctl install also sets up the backup jobs. Give each node a
 place of its own: see docs/operate/backups.md. Except on loopback, init refuses
 a layout in which one machine, share or bucket opens the vault or ends all backups.
 
+With --from, it creates no cluster, but fetches a lost directory from the
+machines of a running one: see docs/runbooks/directory-lost.md.
+
 For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
+  dsvctl init --dir prod --from vault1 --with /media/safe/operator-1.key
   dsvctl init --dir prod --cluster prod \
       --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
       --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
@@ -56,7 +60,7 @@ For the topology file, see docs/reference/topology.md.`,
 	})
 	c.Flags().BoolVar(&f.Offline, "offline", false, "only write the files; do not contact Kafka")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "only check the topology, and show what the cluster would survive")
-	return c
+	return withRecovery(a, c, &f.Dir)
 }
 
 // Command adds the flags to c, and gives it a body that creates a cluster by calling run. The arguments of c are the

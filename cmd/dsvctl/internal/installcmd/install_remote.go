@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/cli/output"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/rollout"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -72,6 +73,9 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 		return err
 	}
 	site := deploy.Site{App: in.app, SSH: in.ssh, Dir: r, Replace: in.Replace}
+	if err := site.Compare(ctx, reconcile.Push{Hosts: named, Bundles: true}); err != nil {
+		return err
+	}
 	machines, err := deploy.ChooseMachines(in.app, r, named)
 	if err != nil {
 		return err

@@ -121,7 +121,6 @@ func (o *protectOptions) run(ctx context.Context, r *setup.Directory, list []str
 	memory.Learn(p.Prefixes)
 	o.app.Note("Give each client the fingerprint, and a token from dsvctl token create --end-to-end.")
 	o.noteSeenValues(prefixes)
-	o.app.Note("Then update all copies of %s.", r.Dir)
 	return p, clusterdir.AwaitActive(ctx, o.app, r, key, "")
 }
 
