@@ -12,7 +12,7 @@ set -Eeuo pipefail
 cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
-days=${*:-upgrade rollback retention restarts renewal expiry power_cuts lost_place node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost}
+days=${*:-upgrade rollback retention restarts renewal expiry power_cuts lost_place node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost two_copies lost_directory}
 if [[ $days == *rollback* && $days != upgrade* ]]; then
 	echo "$script: a new cluster has a format level from which it cannot roll back: begin with the day upgrade" >&2
 	exit 2
@@ -163,9 +163,17 @@ everything_lost() {
 	power_cut vault2 vault1
 }
 
+# These two days change the authority, which the custodians' key files then lack. So no power cut may follow them.
+two_copies() {
+	play use_fresh_directory
+	play use_two_copies
+}
+
+lost_directory() { play lose_directory; }
+
 make_system
 make_switch
-make_workstation tests/deploy/systemd/{dead_machine,routine,worst_days,backups}_steps.sh
+make_workstation tests/deploy/systemd/{dead_machine,routine,worst_days,backups,directory}_steps.sh
 add_previous_release
 for name in "${machines[@]}"; do
 	new_disk "$name"
