@@ -115,7 +115,7 @@ func TestBackupJobs(t *testing.T) {
 	// The newest backups in the places are now those of the restored cluster.
 	s.expect(0, restore+" "+backupPlaces, "no backup is read again", "The cluster is HEALTHY")
 	s.expect(5, restore+" $(ls -t "+place+"/*.dsvbackup | head -1)", "a cluster that has already run")
-	s.expect(5, restore+" --dir prod "+backupPlaces, "a cluster that has already run")
+	s.expect(5, strings.Replace(restore, "--dir new", "--dir prod", 1)+" "+backupPlaces, "a cluster that has already run")
 	s.loseEverything()
 	s.expect(5, restore+" "+backupPlaces, "start over with a new directory")
 }
