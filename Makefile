@@ -6,7 +6,7 @@ BROKERS ?= 1
 TESTFLAGS ?= -timeout 30m
 # `make test` has the product's packages, the checks of the repository, and the main job on real processes.
 # The packages that take longest come first, so that none of them runs alone at the end.
-QUICK := ./cmd/dsvctl ./tests/integration ./internal/operator/... ./internal/server/... ./internal/commitlog ./tests/repo \
+QUICK := ./cmd/dsvctl ./tests/integration ./internal/operator/... ./internal/server/... ./internal/commitlog ./tests/repo/... \
 	./internal/store/badger ./client/... ./cmd/... ./internal/... ./deploy/... .
 # `make test-suites` has all other packages, and the tests that call long.Slow.
 SUITES = ./tests/sim ./tests/security/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
