@@ -27,15 +27,19 @@ func (t *Topology) storedAudience() string {
 	}
 }
 
-// checkAudience refuses an audience that the cluster does not have, or will not get.
+// checkAudience refuses an audience other than that of the first CONFIG.
 func (t *Topology) checkAudience(f *config.Faults) {
-	switch has := t.clusterAudience(); {
-	case t.Audience == "" || t.Audience == has:
-	case has != "":
+	if has := t.clusterAudience(); t.Audience != "" && has != "" && t.Audience != has {
 		f.Add("audience", "cannot be changed: this cluster's is %s", has)
-	case t.Audience != dsv.SharedAudience && t.Audience != dsv.ClusterAudience(t.Cluster.ID):
-		f.Add("audience", "cannot be chosen: leave it out, and the cluster gets its own")
 	}
+}
+
+// checkNewAudience refuses an audience that a new cluster would not get.
+func (t *Topology) checkNewAudience() error {
+	if t.Audience == "" || t.Audience == dsv.SharedAudience || t.Config != "" {
+		return nil
+	}
+	return dsv.Invalid("audience", "cannot be chosen: leave it out of the topology, and the cluster gets its own")
 }
 
 // printAudience prints the setting that the clients of a cluster with its own audience need to log in.

@@ -40,5 +40,8 @@ func TestTheFirstConfigDecidesTheAudience(t *testing.T) {
 		if top.checkAudience(faults); faults.Err("topology", "") == nil {
 			t.Errorf("the file can change the audience %s", want)
 		}
+		if top.Config = ""; top.checkNewAudience() == nil {
+			t.Error("a new cluster can take the audience of another")
+		}
 	}
 }

@@ -71,7 +71,7 @@ func (m *maker) begin() error {
 		}
 	}
 	if old == nil && !m.restoring() {
-		if err := m.o.Topology.checkSeparation(); err != nil {
+		if err := cmp.Or(m.o.Topology.checkSeparation(), m.o.Topology.checkNewAudience()); err != nil {
 			return err
 		}
 		m.dir.printChoices(&m.o.Topology)
