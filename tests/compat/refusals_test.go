@@ -62,7 +62,9 @@ func TestUpgradeListsWhatItWouldRefuse(t *testing.T) {
 	stops([]string{"DSV_TOKEN_FILE=" + s.lay.Dir + "/part.token"}, "may not list all secrets")
 	must(t, os.Rename(s.lay.Token()+".away", s.lay.Token()))
 
-	ctl(tree, upgrade+" --yes")
+	if out, err := s.command(t, tree, strings.Fields(upgrade+" --yes")...).CombinedOutput(); err != nil || !strings.Contains(string(out), "github/any") {
+		t.Fatalf("with --yes: %v\n%s", err, out)
+	}
 	if out := ctl(tree, "binding create github/later --role shop --repository acme/shop --branch main"); !strings.Contains(out, " dsv\n") {
 		t.Errorf("the cluster has lost its audience:\n%s", out)
 	}

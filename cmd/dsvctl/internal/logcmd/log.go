@@ -55,9 +55,10 @@ understands. Run this command once all nodes run the new version. You cannot
 downgrade afterwards: older versions can no longer read the log.
 
 The command refuses while a node is too old or does not answer, and names that
-node. Before level 9, it also stops and lists the secrets and bindings that this
-level refuses, unless you give --yes. For that it uses the directory's first
-token, or else yours, which needs the rights observe and list on all namespaces.
+node. Before level 9, it also lists the secrets and bindings that this level
+refuses, and stops unless you give --yes. For that it uses the directory's
+first token, or else yours, which needs the rights observe and list on all
+namespaces.
 
 With --kafka, it also enables the formats of the brokers' version of Kafka. You
 then cannot go back to an older package dsv-kafka either.`,
@@ -65,8 +66,8 @@ then cannot go back to an older package dsv-kafka either.`,
 		Args:    cmdutil.Args(0, 0),
 	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		confirm := func(level uint32) error {
-			if level < refusalsLevel && !upgrading.IsWaived() {
-				if err := checkRefusals(ctx, a, r); err != nil {
+			if level < refusalsLevel {
+				if err := checkRefusals(ctx, a, r, upgrading.IsWaived()); err != nil {
 					return err
 				}
 			}

@@ -23,20 +23,24 @@ import (
 // refusalsLevel is the level from which nodes refuse the reads and logins that findRefusals lists.
 const refusalsLevel = auth.EventLevel
 
-// checkRefusals lists what the nodes of a cluster would begin to refuse at refusalsLevel. It returns an error if there
-// is any, or if it cannot look.
-func checkRefusals(ctx context.Context, a *cmdutil.App, r *setup.Directory) error {
+// checkRefusals lists what the nodes of a cluster would begin to refuse at refusalsLevel. Unless isMeant is set, it
+// returns an error if there is any, or if it cannot look.
+func checkRefusals(ctx context.Context, a *cmdutil.App, r *setup.Directory, isMeant bool) error {
 	var lines []string
 	err := clusterdir.Query(ctx, a, r, func(c *client.Client) (err error) {
 		lines, err = findRefusals(ctx, c)
 		return err
 	})
+	if err == nil && len(lines) > 0 {
+		a.Note("%s", strings.Join(lines, "\n"))
+	}
 	switch {
+	case err != nil && isMeant:
+		a.Note("the secrets and bindings that the new level refuses cannot be listed: %v", err)
 	case err != nil:
 		return cmdutil.Usage("nothing was done, because the secrets and bindings that the new level refuses cannot be listed: " + err.Error() +
 			". Set DSV_ADDR, DSV_CA and a token with the rights observe and list on all namespaces, or give --yes")
-	case len(lines) > 0:
-		a.Note("%s", strings.Join(lines, "\n"))
+	case len(lines) > 0 && !isMeant:
 		return cmdutil.Usage("nothing was done, because the new level would refuse what is listed above: " +
 			"see docs/operate/upgrade.md, or give --yes if nothing depends on it")
 	}
