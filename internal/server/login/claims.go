@@ -56,7 +56,8 @@ func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding
 			Name: auth.EventClaim,
 			Code: dsv.ReasonClaim,
 			Detail: fmt.Sprintf("binding %s: strangers can trigger the event %.64q, and the binding does not name it; "+
-				"if the job may have these secrets, an administrator adds --claim %s=%.64[2]s", binding.Path(), event, auth.EventClaim),
+				"if the job may have these secrets, an administrator lists all events of the binding beside its other flags, "+
+				"as in --claim %[3]s=push --claim %[3]s=%.64[2]s", binding.Path(), event, auth.EventClaim),
 		})
 	}
 	if v.values, err = binding.Values(t.Claims); err != nil {
