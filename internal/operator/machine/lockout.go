@@ -23,7 +23,7 @@ const verdictTime = time.Second
 // catching up, and so may lose those that lag with it.
 func (c *change) checkPeers(ctx context.Context, peers []string) error {
 	present := Leaf(c.installed)
-	if c.role != bundle.Node || !isCurrent(present) {
+	if c.role != bundle.Node || !IsCurrent(present) {
 		return nil
 	}
 	if bytes.Equal(c.installed[bundle.CAFile], c.files[bundle.CAFile]) && bytes.Equal(present.AuthorityKeyId, c.leaf().AuthorityKeyId) {
@@ -102,5 +102,5 @@ func (c *change) checkNames() error {
 		"and renew again. If no client uses it, run dsvctl install --replace certificates", c.who, strings.Join(lost, ", "))
 }
 
-// isCurrent reports whether there is a certificate, and it has not expired.
-func isCurrent(cert *x509.Certificate) bool { return cert != nil && time.Now().Before(cert.NotAfter) }
+// IsCurrent reports whether there is a certificate, and it has not expired.
+func IsCurrent(cert *x509.Certificate) bool { return cert != nil && time.Now().Before(cert.NotAfter) }

@@ -38,7 +38,7 @@ func (m *Machine) renew(ctx context.Context, b *bundle.Bundle) error {
 		sleep.For(ctx, identity.PollInterval+time.Second) // The next step of a change of the CA may follow at once.
 		return ctx.Err()
 	}
-	hasExpired := func(c *change) bool { return !isCurrent(Leaf(c.installed)) }
+	hasExpired := func(c *change) bool { return !IsCurrent(Leaf(c.installed)) }
 	if err == nil || slices.ContainsFunc(changes, hasExpired) { // With expired files, no process would serve again.
 		return err
 	}

@@ -69,7 +69,7 @@ func (p *Process) Certificate() *x509.Certificate { return Leaf(p.Texts) }
 
 // Accepts reports whether a certificate is valid now, by the CAs in the folder.
 func (p *Process) Accepts(cert *x509.Certificate) bool {
-	return isCurrent(cert) && Authorities(parseCertificates(p.Texts[bundle.CAFile])).IssuerOf(cert) != nil
+	return IsCurrent(cert) && Authorities(parseCertificates(p.Texts[bundle.CAFile])).IssuerOf(cert) != nil
 }
 
 // Survey returns the state of a host, and changes nothing there.

@@ -19,7 +19,7 @@ const changeOfAuthority = "docs/operate/certificates.md#change-the-authority"
 // the cluster has reached, so that the change can go on from there. A process whose certificate has expired, or is
 // refused by the cluster, has nothing to lose.
 func (c *comparison) checkLockOut(ctx context.Context) error {
-	serving := c.processesWhere(func(p *process) bool { return isCurrent(p.cert) && p.isOwn(c.agreed) })
+	serving := c.processesWhere(func(p *process) bool { return machine.IsCurrent(p.cert) && p.isOwn(c.agreed) })
 	trusted := c.authorities()
 	needed := slices.DeleteFunc(slices.Clone(c.agreed), func(ca *x509.Certificate) bool {
 		return trusted.Has(ca) || !slices.ContainsFunc(serving, func(p *process) bool { return ca.Equal(c.agreed.IssuerOf(p.cert)) })
@@ -44,18 +44,34 @@ func (c *comparison) checkLockOut(ctx context.Context) error {
 		return failure.Conflict(c.dir.Dir, "has its older CA back, and nothing was sent, because machines still serve with certificates from it. "+
 			"Run dsvctl certs renew --push, and then remove it again: see "+changeOfAuthority)
 	}
-	return nil
+	switch {
+	case !slices.ContainsFunc(serving, func(p *process) bool { return p.role == bundle.Node && c.nextIssuer(p, trusted) != nil }):
+		return nil
+	case c.Push.ConfirmSwitch == nil:
+		return failure.Conflict(c.dir.Dir, "has certificates from a new CA, which lock out every client that lacks it, so nothing was sent. "+
+			"Run dsvctl certs push first: see "+changeOfAuthority)
+	}
+	return c.Push.ConfirmSwitch()
+}
+
+// nextIssuer returns the CA from which the push gives a process its certificate, or nil if that stays the same.
+func (c *comparison) nextIssuer(p *process, trusted machine.Authorities) *x509.Certificate {
+	next := trusted.IssuerOf(certificateIn(p.folder))
+	if c.Push.Renews && len(trusted) > 0 {
+		next = trusted[0]
+	}
+	if !p.isTarget || next.Equal(c.agreed.IssuerOf(p.cert)) {
+		return nil
+	}
+	return next
 }
 
 // objectionToSwitch says who would refuse a process that gets a certificate from another CA, or returns "".
 func (c *comparison) objectionToSwitch(serving []*process, trusted machine.Authorities) string {
 	clients := machine.ParseAuthorities(c.Push.ClientCA, c.dir.Topology.Cluster.Name)
 	for _, p := range serving {
-		next := trusted.IssuerOf(certificateIn(p.folder))
-		if c.Push.Renews && len(trusted) > 0 {
-			next = trusted[0]
-		}
-		if !p.isTarget || next == nil || next.Equal(c.agreed.IssuerOf(p.cert)) {
+		next := c.nextIssuer(p, trusted)
+		if next == nil {
 			continue
 		}
 		unaware := slices.DeleteFunc(slices.Clone(serving), func(other *process) bool { return other.host == p.host || other.authorities.Has(next) })

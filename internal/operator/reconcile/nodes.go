@@ -169,7 +169,7 @@ func (c *comparison) checkShownCertificates() error {
 	if !c.DropsAuthority || len(trusted) == 0 {
 		return nil
 	}
-	depending := c.nodesWhere(func(a answer) bool { return trusted[1:].IssuerOf(a.shown) != nil && isCurrent(a.shown) })
+	depending := c.nodesWhere(func(a answer) bool { return trusted[1:].IssuerOf(a.shown) != nil && machine.IsCurrent(a.shown) })
 	if len(depending) == 0 {
 		return nil
 	}
@@ -189,5 +189,3 @@ func (c *comparison) adoptConfigs(confirmed chain) error {
 	}
 	return err
 }
-
-func isCurrent(cert *x509.Certificate) bool { return cert != nil && time.Now().Before(cert.NotAfter) }

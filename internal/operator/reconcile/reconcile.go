@@ -49,6 +49,9 @@ type Push struct {
 	Renews bool
 	// ClientCA is the ca.crt with which this workstation acts as a client, if it has one.
 	ClientCA []byte
+	// ConfirmSwitch is asked before nodes get certificates from another CA, since only the operator knows whether all
+	// clients have that. Without it, such a push is refused.
+	ConfirmSwitch func() error
 }
 
 // comparison is one call of Run.

@@ -48,8 +48,11 @@ func (s site) Read(_ context.Context, host string, wanted ...machine.Files) (fol
 	return folders, nil
 }
 
-func (site) ReadNodeSettings(context.Context, string) (machine.NodeSettings, error) {
-	return machine.NodeSettings{}, nil
+func (s site) ReadNodeSettings(_ context.Context, host string) (settings machine.NodeSettings, _ error) {
+	if place := s[host]["job"]["place"]; place != nil {
+		settings.Job = &bundle.BackupJob{Place: string(place)}
+	}
+	return settings, nil
 }
 
 // install gives the machines with these numbers, or else all, the folders of a directory.
@@ -181,11 +184,12 @@ func TestASkippedStepOfAChangeIsTakenBack(t *testing.T) {
 	s.install(d)
 
 	s.push(t, d, Push{Renews: true, ClientCA: oldCA}, "the clients would be locked out")
-	s.push(t, d, Push{Renews: true, ClientCA: authoritiesOf(d).PEM()}, "")
+	s.push(t, d, Push{Renews: true, ClientCA: authoritiesOf(d).PEM(), ConfirmSwitch: func() error { return errors.New("declined") }}, "declined")
 	must(t, d.Renew(0))
 	must(t, d.DropCA())
 	s.push(t, d, Push{}, "has its older CA back")
-	s.push(t, d, Push{}, "")
+	s.push(t, d, Push{Bundles: true}, "lock out every client")
+	s.push(t, d, Push{ConfirmSwitch: func() error { return nil }}, "")
 }
 
 func TestExpiredCertificatesHoldUpNothing(t *testing.T) {
@@ -281,7 +285,7 @@ func TestARecoveryGivesEachFolderOnlyItsOwnKeys(t *testing.T) {
 	d, s := newCluster(t)
 	known := crypt.Must((&comparison{dir: d}).knownChain())
 	s[host(1)][machine.Services[bundle.Node].Folder]["log.key"] = []byte("of a liar")
-	delete(s, host(5))
+	s[host(5)]["job"] = bundle.Folder{"place": []byte("/tmp/edited")}
 	r := &recovery{Recovery: Recovery{Dir: filepath.Join(t.TempDir(), "new"), Host: host(1), Machines: s}, chain: known}
 	members := d.UncompromisedMembers()
 	nodes := r.fetchNodes(t.Context(), members)

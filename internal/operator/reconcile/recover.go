@@ -219,7 +219,13 @@ func (r *recovery) fetchNode(ctx context.Context, n setup.Node) (*fetchedNode, e
 	switch {
 	case key != nil && bytes.Equal(key, r.newest.KeyOf(n.ID)):
 		f.NodeSettings, err = r.Machines.ReadNodeSettings(ctx, n.Host)
-		return f, err
+		if err != nil || f.Job == nil {
+			return f, err
+		}
+		if err := bundle.CheckPlace(f.Job.Place); err != nil { // In the topology, it would stop the recovery of all.
+			return nil, fmt.Errorf("the place of its backup job %w", err)
+		}
+		return f, nil
 	case key != nil && setup.ChainHasKey(r.configs, key):
 		return nil, errReplacedKey
 	}

@@ -132,7 +132,7 @@ func (r *recovery) writeCertificates(ctx context.Context, d *setup.Directory, ag
 	}
 	return d.Reissue(func(folder string) bool {
 		own := certificateIn(folder)
-		return trusted.IssuerOf(own) == nil || folder == d.Layout().Operator() && !isCurrent(own)
+		return trusted.IssuerOf(own) == nil || folder == d.Layout().Operator() && !machine.IsCurrent(own)
 	})
 }
 

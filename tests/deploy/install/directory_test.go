@@ -70,7 +70,8 @@ func (s *site) recoverLostDirectory() {
 	s.unchanged("DSV_CA=old.crt dsvctl certs renew --dir prod --push", "the clients would be locked out")
 	s.await("dsvctl status")
 
-	s.expect(0, "dsvctl certs renew --dir prod --push")
+	s.expect(1, "dsvctl certs renew --dir prod --push", "locks out every client .* give --yes")
+	s.expect(0, "dsvctl certs renew --dir prod --push --yes")
 	s.expect(0, "dsvctl certs authority remove --dir prod --yes && dsvctl certs push --dir prod")
 	s.unchanged("dsvctl nodes new-key n1 --dir copy --with operator-1.key --yes", "lacks the key of the certificate authority")
 	s.await("dsvctl status")

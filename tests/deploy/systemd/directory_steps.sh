@@ -52,6 +52,7 @@ use_two_copies() {
 	serving -once=false restarts "$all_brokers" authority_step 2
 	harmless 'lacks the key' dsvctl certs renew --dir copy --push
 	cp -a prod midway
+	harmless 'give --yes' dsvctl certs renew --dir prod --push
 	serving -once=false restarts "$all_brokers" follow operate/certificates.md Renew
 	serving -once=false restarts "$all_brokers" authority_step 3
 

@@ -13,7 +13,7 @@ export DSV_ADDR DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=prod/token
 # commands PAGE HEADING [N] prints the first block of commands under a heading of the manual, or the Nth. Of a block
 # with output, it prints the lines with a prompt. Commands whose question a reader answers at the terminal get --yes.
 commands() {
-	local block asking='log (move|prune|rebuild|upgrade)|member (remove|replace)|nodes new-key|operator replace|certs authority remove'
+	local block asking='log (move|prune|rebuild|upgrade)|member (remove|replace)|nodes new-key|operator replace|certs (renew|authority remove)'
 	block=$(awk -v heading="$2" -v wanted="${3:-1}" '
 		/^ *```/ {
 			fenced = !fenced

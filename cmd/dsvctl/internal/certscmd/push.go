@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/clusterdir"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/prompt"
 	"github.com/dsvault/dsv/internal/operator/reconcile"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -29,12 +30,14 @@ push does. This works even after the old certificates have expired.`,
 	clusterdir.CertificateLifeFlag(c.Flags(), &life)
 	push := c.Flags().Bool("push", false, "send them through SSH, and restart the brokers of dsv-kafka")
 	ssh := deploy.SSHFlag(a, c)
+	var q prompt.Question
+	q.Register(a, c)
 	return clusterdir.Uncompared(a, c, func(r *setup.Directory, _ []string) error {
 		if !*push {
 			return renewHere(c.Context(), a, r, life)
 		}
 		site := deploy.Site{App: a, SSH: ssh(), Dir: r, IsOpen: true}
-		if err := site.Compare(c.Context(), reconcile.Push{Renews: true}); err != nil {
+		if err := site.Compare(c.Context(), reconcile.Push{Renews: true, ConfirmSwitch: askAboutClients(&q, r)}); err != nil {
 			return err
 		}
 		if err := r.Renew(life); err != nil {
@@ -42,6 +45,14 @@ push does. This works even after the old certificates have expired.`,
 		}
 		return pushCertificates(c.Context(), site, nil)
 	})
+}
+
+// askAboutClients returns the question before the nodes change to another CA.
+func askAboutClients(q *prompt.Question, r *setup.Directory) func() error {
+	return func() error {
+		return q.Ask(r.Dir, "the nodes change to the new CA, which locks out every client without the present %s, "+
+			"and every key custodian without %s", r.Layout().CACert(), r.Layout().CustodianCluster())
+	}
 }
 
 func renewHere(ctx context.Context, a *cmdutil.App, r *setup.Directory, life time.Duration) error {
@@ -73,9 +84,11 @@ unsafe, and was refused; 6 some machines have failed; 7 all or the first have,
 or a broker was not restarted.`,
 	}
 	ssh := deploy.SSHFlag(a, c)
+	var q prompt.Question
+	q.Register(a, c)
 	return clusterdir.Uncompared(a, c, func(r *setup.Directory, hosts []string) error {
 		site := deploy.Site{App: a, SSH: ssh(), Dir: r, IsOpen: true}
-		if err := site.Compare(c.Context(), reconcile.Push{Hosts: hosts}); err != nil {
+		if err := site.Compare(c.Context(), reconcile.Push{Hosts: hosts, ConfirmSwitch: askAboutClients(&q, r)}); err != nil {
 			return err
 		}
 		return pushCertificates(c.Context(), site, hosts)
