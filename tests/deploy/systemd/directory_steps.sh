@@ -75,7 +75,7 @@ lose_directory() {
 	start_load
 	mv prod lost
 
-	restarts '' follow runbooks/directory-lost.md '1. Fetch the directory'
+	restarts '' follow runbooks/directory-lost.md 'The cluster directory is lost'
 	diff -r -x ca.crt {lost,prod}/nodes
 	harmless 'the new CA has not reached' dsvctl certs renew --dir prod --push
 	serving -once=false restarts "$all_brokers" authority_step 2
