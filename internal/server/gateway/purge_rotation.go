@@ -39,13 +39,18 @@ func (sec *Secrets) runPurge(ctx context.Context, s *Session, req *txn.Request, 
 	return written, position, err
 }
 
-// rotationRecordOf returns the rotation record that a secret's labels name. found is false unless that record is
-// attached to the secret.
+// rotationRecordOf returns the rotation record that a secret's labels name, or else the one at the default path, since
+// a writer can remove those labels. found is false unless that record is attached to the secret.
 func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bool, err error) {
 	err = sec.db.View(func(tx store.Txn) error {
 		labels, err := meta.LookupLabels(tx, sec.partitions.PartitionOf(secret.NS), secret)
-		if record, found = attachment.RotationRecordOf(secret, labels); !found {
+		if err != nil {
 			return err
+		}
+		if record, found = attachment.RotationRecordOf(secret, labels); !found {
+			if record, err = attachment.RotationRecordUnder(attachment.DefaultRoot, secret); err != nil {
+				return nil // The name is too long to have one.
+			}
 		}
 		attachedTo, isAttached, err := sec.shards.AttachedTo(tx, record)
 		found = isAttached && attachedTo == secret
@@ -105,7 +110,10 @@ func (sec *Secrets) purgeRotationRecords(ctx context.Context, s *Session, rotate
 	var remaining []dsv.Path
 	var cause error
 	for _, r := range rotated {
-		_, isBack, err := sec.rotationRecordOf(r.secret) // An idempotency key also answers for an earlier secret of that name.
+		isBack, err := replica.Read(sec.db, func(tx store.Txn) (bool, error) { // An idempotency key also answers for an earlier secret.
+			row, _, err := meta.LookupSecret(tx, sec.partitions.PartitionOf(r.secret.NS), r.secret)
+			return meta.Exists(row), err
+		})
 		if err == nil && !isBack {
 			purge := dsv.Op{Kind: dsv.OpPurge, Key: r.record.Key}
 			_, err = sec.Write(context.WithoutCancel(ctx), s, r.record.NS, purge, m)

@@ -65,6 +65,14 @@ func testPurgesTakeRotationRecordsAlong(t *testing.T, u user) {
 		t.Errorf("the purge of %s in a batch: got %+v and %v", old, again, err)
 	}
 
+	// A record at the default path is found although the secret has lost its labels.
+	u.want(t, "PUT rot/bare/data/db"+anyData, 200, "")
+	u.want(t, "PUT rotation/rot/bare/data/db"+anyData, 200, "")
+	u.want(t, `PUT rotation/rot/bare/metadata/db {"custom_metadata":{"`+attachment.Label+`":"rotation"}}`, 204, "")
+	u.want(t, `PUT rot/bare/destroy/db {"versions":[1]}`, 400, "would keep the passwords")
+	u.want(t, "DELETE rot/bare/metadata/db", 204, "")
+	u.want(t, "GET rotation/rot/bare/metadata/db", 404, "")
+
 	// A label alone must not make a purge take another secret along.
 	u.want(t, `PUT rot/other/metadata/db {"custom_metadata":{"`+attachment.RotationRecordLabel+`":"kept"}}`, 204, "")
 	u.want(t, "PUT kept/rot/other/data/db"+anyData, 200, "")
