@@ -39,7 +39,7 @@ func (l *logout) reportDoubts() error {
 	if len(l.doubts) == 0 || l.yes {
 		return nil
 	}
-	l.app.Note("once you have made sure of that, give --yes")
+	l.app.Note("a token with the observe and audit rights lets this command check a name. Only if you have made sure yourself, give --yes")
 	return exit.Error(exit.Degraded)
 }
 

@@ -54,10 +54,11 @@ you ask for, or if --compare could not read something.`,
 		if err != nil {
 			return err
 		}
-		if err := o.checkCaller(cmd.Context(), a, c, f.Caller); err != nil {
+		others := lookup.OtherCapitals(f.Caller, lookup.CallerNames(cmd.Context(), c))
+		if err := o.checkCaller(cmd.Context(), a, c, f.Caller, others); err != nil {
 			return err
 		}
-		found, err := findExposed(cmd.Context(), a, c, f)
+		found, err := findExposedAs(cmd.Context(), a, c, f, others)
 		if err == nil && len(found.Reads) == 0 {
 			err = checkHasSecrets(cmd.Context(), c, f)
 		}
@@ -92,8 +93,8 @@ you ask for, or if --compare could not read something.`,
 }
 
 // checkCaller lets --yes stand for a caller who has done nothing, unless the name is known in other capitals.
-func (o exposedOptions) checkCaller(ctx context.Context, a *cmdutil.App, c *client.Client, caller string) error {
-	if o.yes && len(lookup.OtherCapitals(caller, lookup.CallerNames(ctx, c))) == 0 {
+func (o exposedOptions) checkCaller(ctx context.Context, a *cmdutil.App, c *client.Client, caller string, otherCapitals []string) error {
+	if o.yes && len(otherCapitals) == 0 {
 		return nil
 	}
 	err := checkCaller(ctx, a, c, caller)
