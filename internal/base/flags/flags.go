@@ -5,6 +5,7 @@ package flags
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -43,6 +44,9 @@ func adoptTree(cmd *cobra.Command) {
 	}
 }
 
+// overridable are the flags whose last value counts, as after an alias. They choose no cluster, secret or file.
+var overridable = []string{"output", "timeout"}
+
 func adopt(f *pflag.Flag) {
 	if _, done := f.Value.(*value); done {
 		return
@@ -56,7 +60,7 @@ func adopt(f *pflag.Flag) {
 	if isList {
 		normalize = eachOf(normalize)
 	}
-	f.Value = &value{Value: f.Value, normalize: normalize, accumulates: isList}
+	f.Value = &value{Value: f.Value, normalize: normalize, repeats: isList || slices.Contains(overridable, f.Name)}
 	// The help omits a default only if it recognizes it as the zero value of its type.
 	if f.DefValue == "0s" || isList && f.DefValue == "[]" {
 		f.DefValue = "0"
@@ -112,8 +116,8 @@ func eachOf(normalize normalizer) normalizer {
 // value wraps the value that a command has declared.
 type value struct {
 	pflag.Value
-	normalize   normalizer
-	accumulates bool
+	normalize normalizer
+	repeats   bool // it may be given with different values
 
 	last *string
 }
@@ -123,7 +127,7 @@ func (v *value) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	if !v.accumulates && v.last != nil && *v.last != text {
+	if !v.repeats && v.last != nil && *v.last != text {
 		return errors.New("the flag is given twice with different values: keep the one that you mean")
 	}
 	v.last = &text
