@@ -31,15 +31,15 @@ var (
 const maxOrdinary = 12
 
 // CheckUnreadable refuses the template of e if a value that is to be stored can still be read in it, plain or encoded.
-// An ordinary value does not count, since it occurs by chance, unless it stands as the password of a URL.
+// An ordinary value does not count, since it occurs by chance, unless its place shows that it is a password.
 func CheckUnreadable(e *resolve.File, template []byte, stored []dotenv.Store) error {
 	text := nameInTemplate().ReplaceAll(template, []byte(" "))
 	var faults []dsv.Fault
 	for _, st := range stored {
-		for _, line := range linesWith(text, st) {
+		for _, line := range linesWith(template, text, st) {
 			faults = append(faults, dsv.Fault{Line: sourceLine(e.Original, template, line), Code: dsv.CodeInvalid,
 				Detail: "would keep the value of " + st.Key.String() + " readable: write secret(" + st.Key.String() + ") in its place, " +
-					"or remove it. If it is no secret, do not store it"})
+					"or remove it. If it is no secret, keep it as a plain value, as env encrypt --except does"})
 		}
 	}
 	if len(faults) > 0 {
@@ -48,8 +48,9 @@ func CheckUnreadable(e *resolve.File, template []byte, stored []dotenv.Store) er
 	return nil
 }
 
-// linesWith returns the lines of a text that have a value, or a part of it that is a secret by itself.
-func linesWith(text []byte, st dotenv.Store) (lines []int) {
+// linesWith returns the lines of a template that have a value, or a part of it that is a secret by itself. text is the
+// template without its names.
+func linesWith(template, text []byte, st dotenv.Store) (lines []int) {
 	var long []match.Part
 	for _, part := range match.Parts(st.Value) {
 		value := part.Text.Reveal()
@@ -61,6 +62,8 @@ func linesWith(text []byte, st dotenv.Store) (lines []int) {
 		switch {
 		case isOrdinary && isSecret && part.Piece == "":
 			lines = append(lines, linesMatching(text, `://[^\s:/]*:`, value, `@`)...)
+		case isOrdinary && part.Field == "" && !ordinaryPassword().Match(value):
+			lines = append(lines, linesMatching(template, `(://[^\s:/]*:|(?i:pass|password|passwd|pwd|secret|token)=["']?)`, value, `($|[\s@"';&])`)...)
 		case isOrdinary:
 		case len(value) < match.MinLength:
 			lines = append(lines, linesMatching(text, `(^|[^\pL\pN]|-p)`, value, `($|[^\pL\pN])`)...)

@@ -25,6 +25,7 @@ func TestAStoredValueStaysNowhereInTheTemplate(t *testing.T) {
 		{"A", `A='{"project": "my-project-1234", "private_key": "s3cr3tpassw0rd"}'` + "\nB=my-project-1234\nC=s3cr3tpassw0rd\n", []int{3}},
 		{"DB_PASSWORD", "DB_PASSWORD=swordfish\n# it is swordfish\n", []int{2}},
 		{"DB_PASSWORD", "DB_PASSWORD=shop\nDB_USER=shop\nURL=pg://shop:shop@h/shop\n", []int{3}},
+		{"REDIS", "REDIS=swordfish\nURL=redis://:swordfish@r\nDB_PASSWORD='swordfish'\nFISH=swordfish\n", []int{2, 3}},
 		{"PIN", "PIN=4711\n# 4711\nPORT=47110\n", []int{2}},
 
 		{"A", "A=1\nB=1\n# step 1\n", nil},
