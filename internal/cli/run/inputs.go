@@ -95,24 +95,36 @@ func inherited(name string) (string, bool) {
 	return value, ok && !isDSVVariable(name)
 }
 
-// fileFaults lists what run refuses in a file, whatever its secrets are.
-func fileFaults(e *resolve.File, allow []string) []dsv.Fault {
+// CheckFiles returns what run refuses in a file and its overlays, whatever their secrets are. It asks no node.
+func CheckFiles(e *resolve.File, allow []string) error {
 	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
-	faults := append(loaderFaults(e.Parsed, e.Only, allow), e.Parsed.WithVariables(anyValue, inherited).UnexpandedFaults()...)
-	for _, r := range e.Parsed.References() {
-		if r.Kind != dotenv.Secret {
-			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
+	earlier := map[string]bool{} // the variables of the parts so far
+	lookup := func(name string) (string, bool) {
+		if earlier[name] {
+			return "x", true
+		}
+		return inherited(name)
+	}
+	for _, part := range e.Parts() {
+		file := part.Parsed.WithVariables(anyValue, lookup)
+		faults := slices.Concat(loaderFaults(part.Parsed, e.Only, allow), file.UnexpandedFaults(), file.GluedReferences())
+		for _, r := range part.Parsed.References() {
+			if r.Kind != dotenv.Secret {
+				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
+			}
+		}
+		if len(faults) > 0 {
+			return part.Refuse(faults)
+		}
+		for name := range part.Parsed.PlainValues() {
+			earlier[name] = true
 		}
 	}
-	return faults
+	return nil
 }
 
 // DryRun takes all steps that precede the start of a program, but writes no file. Its only notes are about empty values.
 func DryRun(ctx context.Context, c *client.Client, note output.NoteFunc, e *resolve.File, allow []string, own Credentials) error {
-	own.Withhold(allow)
-	if faults := fileFaults(e, allow); len(faults) > 0 {
-		return e.Refuse(faults)
-	}
 	silent := func(string, ...any) {}
 	if _, err := Fetch(ctx, c, silent, e, allow); err != nil {
 		return err

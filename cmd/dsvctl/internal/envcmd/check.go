@@ -26,16 +26,22 @@ type checkOptions struct {
 	allow  []string
 }
 
+// existence asks whether secrets exist, and reads no value.
+var existence = dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true}
+
 func envCheck(a *cmdutil.App) *cobra.Command {
 	var o checkOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "check [FILE|-]", Short: "Tell whether dsvctl run would accept a .env file", Args: cmdutil.Args(0, 1),
-		Long: `Take all steps of dsvctl run except the start of a program, and fail on anything
-that it would refuse: a secret that is missing, a value that does not fit its
-line, NODE_OPTIONS and the like without --allow, an unset ${VARIABLE}, or an
-enc(). The values are read, but not shown. There is a warning for an empty one.` + projectHelp + layersHelp + `
+		Long: `Look up every reference without reading a value, and fail on what dsvctl run
+would refuse with any value: a secret that is missing, NODE_OPTIONS and the like
+without --allow, an unset ${VARIABLE}, or an enc().
 
-Exit codes: 0 it would run; 1 the file has an error; 3 a secret or layer is
+--strict also reads the values, to check their fields, their sizes, and whether
+they are safe inside a longer value. It warns of empty values, and fails if a
+layer has never had a secret.` + projectHelp + layersHelp + `
+
+Exit codes: 0 no fault was found; 1 the file has an error; 3 a secret or layer is
 missing; 4 access is denied; 5 a secret exists already.`,
 		Example: "  dsvctl env check -e prod --strict\n  dsvctl env check -n team-a/app .env.dsv",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -43,7 +49,7 @@ missing; 4 access is denied; 5 a secret exists already.`,
 		if err != nil {
 			return err
 		}
-		got, err := e.Resolve(cmd.Context(), c, a.Note, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerNothing, DryRun: true})
+		got, err := e.Resolve(cmd.Context(), c, a.Note, dotenv.Plan{}, existence)
 		if err != nil && got.References == nil {
 			return err
 		}
@@ -57,7 +63,7 @@ missing; 4 access is denied; 5 a secret exists already.`,
 		}
 		return cmp.Or(printErr, secretio.WithOutcome(err, "the template cannot be filled in"))
 	})
-	cmd.Flags().BoolVar(&o.strict, "strict", false, "also fail if a layer has never had a secret")
+	cmd.Flags().BoolVar(&o.strict, "strict", false, "read the values too, and fail on anything that dsvctl run would refuse")
 	cmd.Flags().StringSliceVar(&o.allow, "allow", nil, "the names that you will pass to dsvctl run --allow")
 	o.TakesLayers(a, cmd)
 	o.AllowEmptyFlag(cmd)
@@ -67,7 +73,14 @@ missing; 4 access is denied; 5 a secret exists already.`,
 // dryRun tries e as it is deployed. If e is the project's file, it then tries it with the developer's personal file.
 func (o *checkOptions) dryRun(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, isOfProject bool) error {
 	own := a.Credentials(c)
-	if err := run.DryRun(ctx, c, a.Note, e, o.allow, own); err != nil || !isOfProject {
+	own.Withhold(o.allow)
+	try := func(note output.NoteFunc) error {
+		if err := run.CheckFiles(e, o.allow); err != nil || !o.strict {
+			return err
+		}
+		return run.DryRun(ctx, c, note, e, o.allow, own)
+	}
+	if err := try(a.Note); err != nil || !isOfProject {
 		return err
 	}
 	name, err := a.Settings.PersonalFile()
@@ -81,7 +94,11 @@ func (o *checkOptions) dryRun(ctx context.Context, a *cmdutil.App, c *client.Cli
 	if err := e.Combine([]*resolve.File{personal}, nil); err != nil {
 		return err
 	}
-	return run.DryRun(ctx, c, func(string, ...any) {}, e, o.allow, own) // The first run has given the notes.
+	silent := func(string, ...any) {} // The first try has given the notes.
+	if _, err := e.Fetch(ctx, c, silent, e.References(), dotenv.Plan{}, existence); err != nil {
+		return err
+	}
+	return try(silent)
 }
 
 // open returns the file to check. In a named environment without a template, that has all secrets, as for dsvctl run.
