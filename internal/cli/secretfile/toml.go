@@ -101,6 +101,7 @@ func (r *tomlReader) assignment(n *unstable.Node, path []string) {
 		f.Fault = isList
 	default:
 		f.Value = string(value.Data)
+		f.HasPlaceholder = hasPlaceholder(f.Value)
 	}
 	r.seen[f.name()] = true
 	r.fields = append(r.fields, f)

@@ -126,8 +126,9 @@ func (w *walker) object(object *yaml.Node, path []string) {
 	}
 }
 
-// placeholder is what Rails, Spring, Compose or Ansible replace before a program sees the value.
-var placeholder = regexp.MustCompile(`<%=.*%>|\$\{[\w.]+(:[^}]*)?\}|\{\{ .* \}\}`)
+// placeholder is what Rails, Spring, Compose or Ansible replace before a program sees the value. Inside a longer value,
+// only the forms count that a password, a log pattern or a text template does not have.
+var placeholder = regexp.MustCompile(`^(\$\{[\w.]+(:[^}]*)?\}|\{\{ [^{}]* \}\})$|<%= .*%>|\$\{[A-Z][A-Z0-9_]+(:[^}]*)?\}|://\S*(\$\{[\w.]+|\{\{ [^{}]* \})\}\S*@`)
 
 // hasPlaceholder is false for a value of several lines, which is a file in its own right.
 func hasPlaceholder(value string) bool {

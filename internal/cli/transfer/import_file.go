@@ -149,8 +149,9 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 		return nil
 	}
 	for _, x := range file.Assignments() {
-		if x.NameOnly { // It may be a part of a value, so it is not shown.
-			in.Note("left out: line %d has no =; if it begins a section, give --format ini", x.Line)
+		_, isAssigned := values[x.Name]
+		if x.NameOnly && !isAssigned && !in.except().match(x.Name) { // It may be a part of a value, so it is not shown.
+			in.addFault(x.Line, "the line", "has no =: join it to its name, or leave it out with --except. If it begins a section, give --format ini")
 		}
 	}
 	in.all = m.Values
