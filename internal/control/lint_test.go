@@ -25,7 +25,7 @@ var pureNames = map[string][]string{
 	"fmt": {"Errorf", "Sprintf"},
 	module: {
 		"E", "Error", "Invalid", "LogPlaces", "MicrosPerSecond", "KindConflict", "KindDenied", "KindNotFound",
-		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace", "Protected",
+		"CodeAdministration", "CodeExists", "CodeNotFound", "CodeVersionMismatch", "ParseNamespace", "Protected", "IsClusterAudience",
 	},
 	module + "/internal/auth": {
 		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "SigningScope", "VerifySetting", "VerifySettingAny",
@@ -35,6 +35,7 @@ var pureNames = map[string][]string{
 		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
 		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
 		"RenewalLevel", "Widens",
+		"CheckAudiences", "ErrOrdinaryAudience",
 		"Binding", "CheckBindingMode", "CheckSameMode", "EndToEndLoginLevel", "ErrEndToEndLoginLevel", "Issuer", "Policy",
 	},
 	module + "/internal/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
