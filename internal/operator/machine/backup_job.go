@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -42,6 +43,9 @@ const (
 func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) error {
 	if job == nil {
 		return m.removeBackupJob(ctx)
+	}
+	if missing := m.checkNewPlace(ctx, job); missing != nil {
+		return cmp.Or(m.renewBackupJob(), missing)
 	}
 	cfg, err := m.NodeConfig()
 	if err != nil {

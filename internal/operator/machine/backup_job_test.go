@@ -3,6 +3,7 @@ package machine
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/tests/kit/need"
 )
 
@@ -64,5 +66,15 @@ func TestALocalDiskAboveThePlaceIsNoShare(t *testing.T) {
 				t.Errorf("%+v: the guard passes by %q", c, args)
 			}
 		}
+	}
+}
+
+func TestAJobKeepsItsPlaceIfTheNewOneHasNoShare(t *testing.T) {
+	f := newFixture(t)
+	f.Run = func(context.Context, string, ...string) (string, error) { return "", errors.New("no such mount") }
+	f.write(jobSettingsFile, string((&bundle.BackupJob{Place: "/mnt/site-a"}).Settings("n1")))
+	before := f.files()
+	if err := f.writeBackupJob(t.Context(), &bundle.BackupJob{Place: "/mnt/typo"}); !errors.Is(err, ErrNoShare) || !maps.Equal(before, f.files()) {
+		t.Errorf("got %v, and the files %v", err, f.files())
 	}
 }

@@ -2,6 +2,7 @@ package machine
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,6 +19,9 @@ const (
 	// scratchMount is where cloud-init mounts a disk that is lost when the machine stops.
 	scratchMount = "/mnt"
 )
+
+// ErrNoShare is the error of an installation that has done everything else.
+var ErrNoShare = errors.New("no share is mounted")
 
 // preparePlace guards the directory for the backups, makes it, and gives it to the job's user unless it has files of
 // others. The names of the node's backups begin with stem.
@@ -45,25 +49,33 @@ func (m *Machine) checkShare(ctx context.Context, job *bundle.BackupJob) error {
 	return err
 }
 
+// checkNewPlace keeps a job from being moved to a place without its share, since its present place may work.
+func (m *Machine) checkNewPlace(ctx context.Context, job *bundle.BackupJob) error {
+	settings, _ := os.ReadFile(m.Path(jobSettingsFile)) // Without the file, any place is new.
+	if valueAfter(settings, "OUT=") == job.Place {
+		return nil
+	}
+	return m.checkShare(ctx, job)
+}
+
 // findShare returns the arguments with which findmnt finds the share of dir. If that is missing, or the machine is only
 // an image, it returns those for each mount that would count.
 func (m *Machine) findShare(ctx context.Context, dir string) (mounts [][]string, missing error) {
+	const remedy = "Mount it, or name another place with --backups"
 	mounts = possibleShares(dir)
 	if !m.Live {
 		return mounts, nil
 	}
 	if point := m.unmounted(ctx, dir); point != "" {
 		exact := slices.DeleteFunc(mounts, func(args []string) bool { return !strings.HasPrefix(args[1], point) })
-		return exact, fmt.Errorf("%s is in /etc/fstab, and is not mounted, so the backup job cannot write to %s. "+
-			"Mount it, or name another place with --backups", point, dir)
+		return exact, fmt.Errorf("%w for %s, although %s is in /etc/fstab. %s", ErrNoShare, dir, point, remedy)
 	}
 	for _, args := range mounts {
 		if _, err := m.Run(ctx, "findmnt", args...); err == nil {
 			return [][]string{args}, nil
 		}
 	}
-	return mounts, fmt.Errorf("no share is mounted for %s, so the backups would lie on this machine's own disk. "+
-		"Mount one there, or name another place with --backups", dir)
+	return mounts, fmt.Errorf("%w for %s, so the backups would lie on this machine's own disk. %s", ErrNoShare, dir, remedy)
 }
 
 // possibleShares returns the arguments of findmnt for each mount that could be meant for dir, the nearest first. That is

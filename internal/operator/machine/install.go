@@ -110,6 +110,9 @@ func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) erro
 	if b.BackupJob != nil && jobErr == nil && !o.NoStart {
 		jobErr = m.startBackupJob(ctx)
 	}
+	if brokerErr != nil && errors.Is(jobErr, ErrNoShare) {
+		return brokerErr
+	}
 	return errors.Join(brokerErr, jobErr)
 }
 

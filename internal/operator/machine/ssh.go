@@ -113,10 +113,19 @@ func (s SSH) stream(ctx context.Context, host string, send func(io.Writer) error
 	case code == exitNoProgram, strings.HasSuffix(said, ": command not found"): // For a missing program, sudo exits with 1.
 		return stdout, fmt.Errorf("%s (the machine needs DSV, which dsvctl install --package gives it, and sudo unless you log in as root)", said)
 	case said != "":
-		return stdout, errors.New(said)
+		return stdout, saidError{said, err}
 	}
 	return stdout, err
 }
+
+// saidError is what a command has said before it failed. It wraps the error with the exit code.
+type saidError struct {
+	said string
+	exit error
+}
+
+func (e saidError) Error() string { return e.said }
+func (e saidError) Unwrap() error { return e.exit }
 
 // boundedOutput keeps the first maxOutput bytes of what a machine prints.
 type boundedOutput []byte

@@ -149,7 +149,8 @@ func rebuildTakesTheNewestSnapshot(t *testing.T) {
 		"from backups":                    {[]*reported{said(9, restored), said(7, restored), said(5, restored), empty}, 5, 5},
 		"from more backups":               {[]*reported{said(9, restored), said(5, restored), said(7, restored), said(8, restored)}, 7, 7},
 		"from too few backups":            {[]*reported{said(9, restored), said(9, restored), empty, empty}, 0, 0},
-		"from backups, and one has lived": {[]*reported{said(9), said(7, restored), said(5, restored), empty}, 5, 5},
+		"from backups, and one has lived": {[]*reported{said(9, plain), said(7, restored), said(5, restored), empty}, 5, 5},
+		"from backups, and one is unread": {[]*reported{said(9), said(7, restored), said(5, restored), empty}, 0, 5},
 		"one says it is from a backup":    {[]*reported{said(9), said(9), said(4, restored), said(9)}, 0, 9},
 	} {
 		// Of four nodes, three have the shards of a secret: two of them can read it.

@@ -73,7 +73,7 @@ func (d *Directory) PrintBackupWarnings() {
 }
 
 // ChangeBackups gives nodes the places that the values of `dsvctl install --backups` name. It refuses a change that
-// leaves a risk which the cluster has not had in that form before.
+// makes one more share or bucket a risk.
 func (d *Directory) ChangeBackups(items []string) error {
 	next := d.Topology
 	next.Nodes = slices.Clone(next.Nodes)
@@ -83,9 +83,7 @@ func (d *Directory) ChangeBackups(items []string) error {
 	if err := next.Check(); err != nil {
 		return err
 	}
-	faults := next.placeFaults("Add")
-	known := d.Topology.placeFaults("Add")
-	if slices.ContainsFunc(faults, func(fault string) bool { return !slices.Contains(known, fault) }) {
+	if faults := next.storageFaults(); len(faults) > len(d.Topology.storageFaults()) {
 		return dsv.Invalid("--backups", "was not applied, since "+strings.Join(faults, "\n  "))
 	}
 	d.Topology = next

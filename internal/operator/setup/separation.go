@@ -50,32 +50,44 @@ func (t *Topology) machineFaults() (faults []string) {
 	return faults
 }
 
-// placeFaults describes each share or bucket that has a whole set of backups, and what a set cannot do without.
-// It leaves out a lack of places if every node has one. add begins the sentence that ends with the flag for more places.
-func (t *Topology) placeFaults(add string) (faults []string) {
-	jobs := slices.DeleteFunc(slices.Clone(t.Nodes), func(n Node) bool { return n.Backups == "" })
+// placeFaults describes what the backups cannot do without. It leaves out a lack of places if every node has one.
+// add begins the sentence that ends with the flag for more places.
+func (t *Topology) placeFaults(add string) []string {
+	jobs, spare := t.jobsAndSpare()
 	if len(jobs) == 0 {
 		return nil
 	}
-	needed := len(t.Nodes) - t.Quorum.N + t.Quorum.K // Any nodes beyond N may be the ones without a shard of some secret.
-	spare := len(jobs) - needed
-	for _, s := range groupNodes(jobs, storageOf) {
-		const apart = "Give each node a bucket of its own, or a share under a name of its own, like /mnt/site-a."
-		switch {
-		case len(s.ids) >= t.Quorum.K:
-			faults = append(faults, fmt.Sprintf("the backups of %s all go to %s, where the key custodians' keys would reveal every secret. %s",
-				placement.Join(s.ids), s.name, apart))
-		case len(s.ids) > max(spare, 1):
-			faults = append(faults, fmt.Sprintf("the backups of %s all go to %s, whose loss would leave too few for a restore. %s",
-				placement.Join(s.ids), s.name, apart))
-		}
-	}
+	faults := t.storageFaults()
 	mostOnOne := slices.Max(lists.Map(groupNodes(jobs, machineOf), func(m nodeGroup) int { return len(m.ids) }))
 	if spare < mostOnOne && len(jobs) < len(t.Nodes) {
 		faults = append(faults, fmt.Sprintf("%d nodes have a place for backups, and a restore needs the backups of %d, "+
-			"so one lost place or machine is too many. %s --backups %s", len(jobs), needed, add, t.missingPlaces()))
+			"so one lost place or machine is too many. %s --backups %s", len(jobs), len(jobs)-spare, add, t.missingPlaces()))
 	}
 	return faults
+}
+
+// storageFaults describes each share or bucket that has a whole set of backups, or several that a set needs.
+func (t *Topology) storageFaults() (faults []string) {
+	jobs, spare := t.jobsAndSpare()
+	for _, s := range groupNodes(jobs, storageOf) {
+		risk := "whose loss would leave too few for a restore"
+		if len(s.ids) >= t.Quorum.K {
+			risk = "where the key custodians' keys would reveal every secret"
+		} else if len(s.ids) <= max(spare, 1) {
+			continue
+		}
+		faults = append(faults, fmt.Sprintf("the backups of %s all go to %s, %s. Give each node a bucket or share of its own. "+
+			"Shares count as separate only if their paths differ in the first two folders, like /mnt/site-a and /mnt/site-b.",
+			placement.Join(s.ids), s.name, risk))
+	}
+	return faults
+}
+
+// jobsAndSpare returns the nodes with a place for backups, and how many of those a restore can do without. Any nodes
+// beyond N may be the ones that have no shard of some secret.
+func (t *Topology) jobsAndSpare() (jobs []Node, spare int) {
+	jobs = slices.DeleteFunc(slices.Clone(t.Nodes), func(n Node) bool { return n.Backups == "" })
+	return jobs, len(jobs) - (len(t.Nodes) - t.Quorum.N + t.Quorum.K)
 }
 
 // missingPlaces returns a value of --backups for the nodes without a place.

@@ -49,11 +49,11 @@ replace_damaged_backup() {
 	await_backups
 }
 
-# lose_share leaves vault5 with the bare mount point, where its job must write nothing.
+# lose_share leaves vault5 with the bare mount point, where its job must write nothing. That holds up no restart.
 lose_share() {
 	on vault5 'umount --lazy /mnt/site-e'
 	find /media/site-e -mindepth 1 -delete
 	refused 'dsv-backup-job@now.service' on vault5 'systemctl start dsv-backup-job@now'
-	refused 'no share is mounted for /mnt/site-e' dsvctl install --dir prod vault5
+	restarts 'vault5 dsvnode' refused 'no share is mounted for /mnt/site-e' dsvctl install --dir prod --restart vault5
 	[ -z "$(on vault5 'ls -A /mnt/site-e')" ]
 }

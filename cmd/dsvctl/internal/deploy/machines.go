@@ -4,11 +4,14 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -86,6 +89,9 @@ type Delivery struct {
 	Retry   string   // the command that repeats the delivery, without hosts; empty for one step of a longer command
 	Quiet   bool     // hides what the machines print, but not their warnings and errors
 	First   string   // a host that must succeed before the others get anything; empty for none
+
+	// LacksShare is set if a machine has installed all but its backup job. If it is nil, such a machine has failed.
+	LacksShare *atomic.Bool
 }
 
 // advice says how to go on after some hosts have failed.
@@ -108,6 +114,10 @@ func (d Delivery) send(ctx context.Context, host string, archive []byte) (printe
 		if !d.Quiet || strings.HasPrefix(line, "WARNING") {
 			printed += fmt.Sprintf("%s: %s\n", host, output.Sanitize(strings.TrimSpace(line)))
 		}
+	}
+	if ended, ok := errors.AsType[*exec.ExitError](err); ok && ended.ExitCode() == exit.Degraded && d.LacksShare != nil {
+		d.LacksShare.Store(true)
+		return printed, nil
 	}
 	return printed, err
 }

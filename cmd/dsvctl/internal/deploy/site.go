@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -51,6 +52,8 @@ type Site struct {
 	Replace []string
 	// IsOpen says that the command has locked the directory already.
 	IsOpen bool
+	// LacksShare is as in Delivery.
+	LacksShare *atomic.Bool
 
 	// first is a machine that Compare has reached, on which a change of certificates is tried.
 	first string
@@ -74,7 +77,7 @@ func (s Site) Renewal() Delivery { return Delivery{SSH: s.SSH, Archive: s.Dir.Re
 
 // Delivery returns the delivery of the whole bundles. With start, it also starts the processes that are new.
 func (s Site) Delivery(start bool) Delivery {
-	d := Delivery{SSH: s.SSH, Archive: s.Dir.Bundle}
+	d := Delivery{SSH: s.SSH, Archive: s.Dir.Bundle, LacksShare: s.LacksShare}
 	if !start {
 		d.Flags = append(d.Flags, "--no-start")
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
+	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
 	"github.com/dsvault/dsv/internal/cli/waiting"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -39,7 +40,8 @@ may be newer on the machine, until --replace names it. Without --dir, it install
 one BUNDLE on this machine, as root. See docs/install/bundles.md.
 
 Exit codes with --dir: 0 success; 5 a step is unsafe, and was refused; 6 some
-machines have failed; 7 all have, or a step has stopped the command.`,
+machines have failed, or lack the share for their backups; 7 all have failed,
+or a step has stopped the command.`,
 		Example: `  dsvctl install --dir prod --package dsv.deb dsv-kafka.deb
   dsvctl install --dir prod --restart --dry-run
   dsvctl install --dir prod --replace people.pub
@@ -103,6 +105,9 @@ func installHere(ctx context.Context, a *cmdutil.App, file, root string, o machi
 		warnOfLeftovers(ctx, m, b.BackupJob)
 	}
 	switch {
+	case errors.Is(err, machine.ErrNoShare):
+		m.Printf("WARNING: all is installed but the backup job: %v", err)
+		return exit.Error(exit.Degraded)
 	case errors.Is(err, fs.ErrPermission) && os.Geteuid() != 0:
 		return cmdutil.Usage(fmt.Sprintf("%v: run this as root", err))
 	case err == nil && file != "-":

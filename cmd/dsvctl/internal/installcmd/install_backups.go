@@ -15,8 +15,8 @@ import (
 // bucketTimeout bounds the look at a bucket, for which no installation should wait long.
 const bucketTimeout = 20 * time.Second
 
-// changeBackups writes the places of --backups into the cluster directory.
-func (in *remoteInstall) changeBackups() error {
+// changeBackups writes the places of --backups into the cluster directory, of which view shows them afterwards.
+func (in *remoteInstall) changeBackups(view *setup.Directory) error {
 	if len(in.backups) == 0 {
 		return nil
 	}
@@ -25,7 +25,9 @@ func (in *remoteInstall) changeBackups() error {
 		return err
 	}
 	defer d.Close()
-	return d.ChangeBackups(in.backups)
+	err = d.ChangeBackups(in.backups)
+	view.Topology = d.Topology
+	return err
 }
 
 // warnOfLeftovers names the lifecycle rule that the bucket of this machine's job lacks. Only this machine has the

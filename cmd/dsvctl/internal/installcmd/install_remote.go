@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/deploy"
@@ -65,19 +66,19 @@ func (in *remoteInstall) checkBrokerFlags(hosts []string) error {
 }
 
 func (in *remoteInstall) run(ctx context.Context, named []string) error {
-	if err := in.changeBackups(); err != nil {
-		return err
-	}
 	r, err := setup.View(in.dir) // `dsvctl member` has the lock while it waits for the node that this installs.
 	if err != nil {
 		return err
 	}
-	site := deploy.Site{App: in.app, SSH: in.ssh, Dir: r, Replace: in.Replace}
+	site := deploy.Site{App: in.app, SSH: in.ssh, Dir: r, Replace: in.Replace, LacksShare: new(atomic.Bool)}
 	if err := site.Compare(ctx, reconcile.Push{Hosts: named, Bundles: true}); err != nil {
 		return err
 	}
 	machines, err := deploy.ChooseMachines(in.app, r, named)
 	if err != nil {
+		return err
+	}
+	if err := in.changeBackups(r); err != nil {
 		return err
 	}
 	update, err := site.Update(machines, len(named) > 0, in.packageFiles)
@@ -88,7 +89,7 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	in.app.Waiting.Stop()
 	switch {
 	case in.formatBroker || in.restartBrokers:
-		return in.runOnBrokers(ctx, update, deploy.HostsOf(machines))
+		return in.outcome(site, in.runOnBrokers(ctx, update, deploy.HostsOf(machines)))
 	case in.updates():
 		err = update.Run(ctx)
 	default:
@@ -103,7 +104,16 @@ func (in *remoteInstall) run(ctx context.Context, named []string) error {
 	if err == nil && startedAll && stage == setup.InService {
 		in.printOpenItems(ctx, r, update)
 	}
-	return err
+	return in.outcome(site, err)
+}
+
+// outcome ends the command. A missing share holds up no upgrade or rollback, and so counts only here.
+func (in *remoteInstall) outcome(site deploy.Site, err error) error {
+	if err != nil || !site.LacksShare.Load() {
+		return err
+	}
+	in.app.Note("Everything else is done, but the machines named above lack the share for their backups.")
+	return exit.Error(exit.Degraded)
 }
 
 // printOpenItems says what is left to do on a cluster in service.
