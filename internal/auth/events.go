@@ -25,6 +25,11 @@ var insiderEvents = []string{
 // IsEventClaim reports whether a claim of a binding is [EventClaim], or the JSON pointer to it.
 func IsEventClaim(claim string) bool { return strings.TrimPrefix(claim, "/") == EventClaim }
 
+// MatchesInsiderEvent reports whether a value of a binding matches an event that it need not name.
+func MatchesInsiderEvent(pattern string) bool {
+	return slices.ContainsFunc(insiderEvents, func(event string) bool { return valueMatches(pattern, event) })
+}
+
 // UnnamedEvent returns the event of a JWT if strangers can trigger it and the binding does not name it. A wildcard names
 // no event.
 func (b *Binding) UnnamedEvent(claims map[string]any, level uint32) (event string, found bool) {

@@ -1,6 +1,7 @@
 package policyfile
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -49,15 +50,30 @@ func (c jobClaims) areGitHubs() bool {
 }
 
 func (c jobClaims) gitHubJobs() string {
-	hasEnvironment := c.binds("environment") || c.all("sub", containing(":environment:"))
-	switch {
-	case !c.limitsRefs() && hasEnvironment:
-		return "jobs of every branch, unless the environment's settings at GitHub limit its deployment branches. " +
-			"Check that, or also bind a branch or a tag"
-	case !c.limitsRefs():
-		return "jobs of every branch. For production, bind a branch or a tag"
+	if c.limitsRefs() {
+		return ""
 	}
-	return ""
+	return "jobs of every branch. For production, bind a branch or a tag"
+}
+
+// gitHubLeaks reports an environment that seems to keep jobs of GitHub out, and may not.
+func (c jobClaims) gitHubLeaks() []string {
+	hasEnvironment := c.binds("environment") || c.all("sub", containing(":environment:"))
+	if !c.areGitHubs() || !hasEnvironment || c.limitsRefs() {
+		return nil
+	}
+	return []string{"it admits jobs of every branch, unless the environment's settings at GitHub limit its deployment branches: " +
+		"also bind a branch or a tag"}
+}
+
+// checkEvents refuses a wildcard among the events that admits no job.
+func (c jobClaims) checkEvents() error {
+	for _, value := range c.values(auth.EventClaim) {
+		if strings.Contains(value, "*") && !auth.MatchesInsiderEvent(value) {
+			return fmt.Errorf("the event %.64q admits no job, since an event that strangers can trigger must be named in full: list each one", value)
+		}
+	}
+	return nil
 }
 
 func (c jobClaims) gitLabJobs() string {

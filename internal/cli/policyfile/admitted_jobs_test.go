@@ -22,12 +22,12 @@ func TestChangeNamesUnexpectedJobs(t *testing.T) {
 		{BindingSpec{Repository: Values{"123"}, Branch: main, Tag: Values{"v*"}}, ""},
 		{BindingSpec{Repository: shop, Branch: main, Claims: push}, ""},
 		{BindingSpec{Repository: shop, Tag: Values{"v*"}}, ""},
-		{BindingSpec{Repository: shop, Environment: production}, "deployment branches"},
+		{BindingSpec{Repository: shop, Environment: production}, "every branch"},
 		{BindingSpec{Repository: shop, Environment: production, Branch: main}, ""},
 		{BindingSpec{Repository: shop, Branch: Values{"main", "*"}, Claims: push}, "every branch"},
 		{BindingSpec{Claims: claim("repository_owner", "acme")}, "every branch"},
 		{BindingSpec{Subject: Values{"repo:acme/shop:*"}}, "every branch"},
-		{BindingSpec{Subject: Values{"repo:acme/shop:environment:production"}}, "deployment branches"},
+		{BindingSpec{Subject: Values{"repo:acme/shop:environment:production"}}, "every branch"},
 		{BindingSpec{Subject: Values{"repo:acme/shop:ref:refs/heads/main"}}, ""},
 		{BindingSpec{Claims: claim("workflow_ref", "acme/shop/.github/workflows/deploy.yml@*")}, "every branch"},
 		{BindingSpec{Claims: claim("workflow_ref", "acme/shop/.github/workflows/deploy.yml@refs/heads/main")}, ""},
@@ -58,6 +58,21 @@ func TestChangeNamesUnexpectedJobs(t *testing.T) {
 		}
 		if !strings.Contains(change.Admits, c.want) || c.want == "" && change.Admits != "" {
 			t.Errorf("%v admits %q, want %q", item.Fields, change.Admits, c.want)
+		}
+	}
+}
+
+func TestAWildcardThatAdmitsNoEventIsRefused(t *testing.T) {
+	for event, isRefused := range map[string]bool{"pull_request*": true, "*_comment": true, "*_dispatch": false, "pull_request": false} {
+		item, err := BindingSpec{Role: Values{"r"}, Repository: Values{"acme/shop"}, Claims: map[string]Values{"event_name": {event}}}.Item("ci/b")
+		if err == nil {
+			item, err = item.InCluster("dsv")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Put(item, Item{}); (err != nil) != isRefused {
+			t.Errorf("%s: %v", event, err)
 		}
 	}
 }

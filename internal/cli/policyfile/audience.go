@@ -35,6 +35,7 @@ func (i Item) withAudience(audience string) Item {
 	b.Audiences = []string{audience}
 	changed := bindingItem(b)
 	changed.Warnings = i.Warnings
+	changed.checkReplace = i.checkReplace
 	changed.defaultAudience = true
 	return changed
 }

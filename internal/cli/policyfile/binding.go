@@ -83,6 +83,7 @@ func (s BindingSpec) Item(path string) (Item, error) {
 	})
 	item.Warnings = warnings
 	item.defaultAudience = defaultAudience
+	item.checkReplace = func(Item) error { return jobClaims(claims).checkEvents() } // A stored one can still be exported.
 	return item.validated()
 }
 

@@ -30,7 +30,7 @@ type Item struct {
 	Warnings []string
 
 	setting func(dsv.PolicyItem) (*auth.Setting, error)
-	// checkReplace, if set, returns an error if replacing last is probably a mistake.
+	// checkReplace, if set, returns an error if storing the item in place of last, which may be zero, is probably a mistake.
 	checkReplace func(last Item) error
 	// defaultAudience marks a wanted binding that names no audience.
 	defaultAudience bool

@@ -33,6 +33,7 @@ func Leaks(item Item, items []Item) []string {
 		roles := rolesNamed(value.Roles, items)
 		return slices.Concat(
 			falseExclusions(value),
+			jobClaims(value.Claims).gitHubLeaks(),
 			jobClaims(value.Claims).gitLabLeaks(),
 			unusedVariables(value, roles),
 			auth.JointLeaks(roles),
