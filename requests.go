@@ -174,6 +174,7 @@ type EnvRequest struct {
 	DryRun      bool      // nothing is stored, and faults of references are part of the answer
 	Answer      string    // "" = AnswerRendered
 	Dialect     string    // of the rendered file; "" = smart
+	Allow       []string  // variables such as LD_PRELOAD that the rendered file may fill from secrets
 	At          time.Time // for each secret() that names no version or time; zero = now
 	Consistency Consistency
 }

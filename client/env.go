@@ -84,6 +84,7 @@ func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o 
 	q.flag("dry_run", r.DryRun)
 	q.param("answer", r.Answer)
 	q.param("dialect", r.Dialect)
+	q.param("allow", strings.Join(r.Allow, ","))
 	q.param("at", dsv.Time{Time: r.At}.String())
 	q.setConsistency(r.Consistency, nil)
 	text, _ := json.Marshal(string(r.Text)) // a string always encodes

@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/transfercmd"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/cli/output"
@@ -58,7 +57,7 @@ func execute() int {
 	adaptToSystem(a, root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {
-		transfercmd.StopShell(a, cmd)
+		stopShell(a, cmd)
 	}
 	code := a.Report(ctx, err)
 	if ended, ok := errors.AsType[run.Exit](err); ok {

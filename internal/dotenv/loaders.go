@@ -43,15 +43,19 @@ func IsLoaderVariable(name, system string) bool {
 }
 
 // MayBecomeLoader reports whether a client of Vault's API may turn a secret into a loader variable. The client's system
-// is unknown, and vault-action writes a name in capitals and drops its punctuation, so that pa-th becomes PATH.
+// is unknown, and it may write a name in capitals and drop or replace its punctuation. So pa-th may become PATH, and
+// ld-preload LD_PRELOAD.
 func MayBecomeLoader(key string) bool {
-	name := strings.Map(func(r rune) rune {
-		if r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) {
-			return r
-		}
-		return -1
-	}, dsv.Unescape(key))
-	return IsLoaderVariable(name, "windows")
+	const drop = -1
+	return slices.ContainsFunc([]rune{drop, '_'}, func(punctuation rune) bool {
+		name := strings.Map(func(r rune) rune {
+			if r == '_' || unicode.IsLetter(r) || unicode.IsNumber(r) {
+				return r
+			}
+			return punctuation
+		}, dsv.Unescape(key))
+		return IsLoaderVariable(name, "windows")
+	})
 }
 
 // AllowsLoader reports whether the labels of a secret have [AllowLoaderLabel].
@@ -62,17 +66,27 @@ func LoaderFault(line int, name string) dsv.Fault {
 	return invalid(line, name, "can make programs run other code, or leak their token: if you intend this, give --allow "+name)
 }
 
-// IsLoader reports whether a name in the dialect's output becomes a loader variable. A JSON or YAML object is no
-// environment. Any other output may be loaded on any system, so the variables of Windows count too.
+// IsLoader reports whether a name in the dialect's output becomes a loader variable.
 func (d Dialect) IsLoader(name string) bool {
-	isObject := d.resolved().name == "json" || d.resolved().name == "yaml"
-	return !isObject && IsLoaderVariable(name, "windows")
+	switch d.resolved().name {
+	case "json", "yaml": // An object is no environment.
+		return false
+	case "systemd", "docker", "compose", "k8s":
+		return IsLoaderVariable(name, "linux")
+	}
+	return IsLoaderVariable(name, "windows") // The output may be loaded there, or by zsh, for which path is PATH.
 }
 
 // LoaderFaults returns a fault for each loader variable whose value depends on a secret, unless allow names it.
 func (f *File) LoaderFaults(to Dialect, allow []string) []dsv.Fault {
-	return lists.FilterMap(f.Assignments(), func(x Assignment) (dsv.Fault, bool) {
-		isRefused := to.IsLoader(x.Name) && !slices.Contains(allow, x.Name)
-		return LoaderFault(x.Line, x.Name), isRefused && len(f.Only(f.Needs([]string{x.Name})).References()) > 0
+	allowed := lists.Set(allow)
+	hasSecret := map[string]bool{}
+	usesSecret := func(variable [][]byte) bool { return hasSecret[string(variable[1])+string(variable[4])] }
+	return lists.FilterMap(f.items, func(it *item) (dsv.Fault, bool) {
+		isSecret := len(it.refs) > 0 || len(hasSecret) > 0 && slices.ContainsFunc(f.variables(it), usesSecret)
+		if isSecret {
+			hasSecret[it.name] = true
+		}
+		return LoaderFault(it.line, it.name), isSecret && !allowed[it.name] && to.IsLoader(it.name)
 	})
 }

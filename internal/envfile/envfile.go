@@ -16,7 +16,7 @@ type Request struct {
 	MaxValue  int           // bytes of an enc() value; 0 means dsv.MaxValue
 	Quota     Quota         // nil if the process serves no other caller
 
-	RendersWrapped bool // a secret with a [dotenv.WrappedFault] is rendered as it is
+	RendersUnsafe bool // loader variables and secrets with a [dotenv.WrappedFault] are rendered as they are
 }
 
 // maxAttempts bounds how often a file is read again because its secrets changed before it was stored.

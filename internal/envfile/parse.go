@@ -54,6 +54,7 @@ func (f *file) parse(ctx context.Context) error {
 		}
 		f.refs = parsed.References()
 		f.plan, faults = parsed.Template(values, false)
+		faults = append(faults, f.loaderFaults(parsed)...)
 		return cmp.Or(f.Meta.Validate(), parsed.CheckLimits())
 	})
 	if err != nil {

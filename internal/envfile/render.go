@@ -12,9 +12,8 @@ import (
 // render fills the template with the values, if the request asks for that and all values are known.
 // It runs before the write, so that a file which cannot be rendered stores nothing.
 func (a *attempt) render(ctx context.Context) error {
-	wanted := cmp.Or(a.Answer, dsv.AnswerRendered) == dsv.AnswerRendered
 	complete := len(a.out.Faults) == 0 && len(a.plan.Missing) == 0
-	if !wanted || !complete {
+	if !a.wantsRendered() || !complete {
 		return nil
 	}
 	if a.out.Faults = a.wrappedFaults(); len(a.out.Faults) > 0 {
@@ -40,11 +39,28 @@ func (a *attempt) render(ctx context.Context) error {
 	})
 }
 
+func (f *file) wantsRendered() bool {
+	return cmp.Or(f.Answer, dsv.AnswerRendered) == dsv.AnswerRendered
+}
+
+// loaderFaults returns a fault for each loader variable that the rendered file would fill from a secret.
+func (f *file) loaderFaults(parsed *dotenv.File) []dsv.Fault {
+	dialect, err := dotenv.ParseDialect(cmp.Or(f.Dialect, "smart"))
+	if err != nil || !f.wantsRendered() || f.RendersUnsafe { // An unknown dialect is refused where it is used.
+		return nil
+	}
+	faults := parsed.LoaderFaults(dialect, f.Allow)
+	for i := range faults {
+		faults[i].Detail = "can make programs run other code, or leak their token: leave it out, or name it in the parameter allow"
+	}
+	return faults[:min(len(faults), maxFaults)]
+}
+
 // wrappedFaults returns a fault for each secret that would be rendered as the object {"value":...}, on its first line.
 func (a *attempt) wrappedFaults() (faults []dsv.Fault) {
 	checked := map[string]bool{}
 	for _, r := range a.refs {
-		if a.RendersWrapped || r.Field != "" || a.hasEnc(r.ID()) || checked[r.ID()] || len(faults) == maxFaults {
+		if a.RendersUnsafe || r.Field != "" || a.hasEnc(r.ID()) || checked[r.ID()] || len(faults) == maxFaults {
 			continue
 		}
 		checked[r.ID()] = true

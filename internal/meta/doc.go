@@ -80,7 +80,7 @@
 //   - Level 9, for secrets: RENEW, the dates in the result of a KEEP, and a check for each operation of a GROUP.
 //     Batches have checks from this level on.
 //   - Level 9, for reads: gateways refuse @all while a secret has expired, is a loader variable or is a wrapped value.
-//     They also refuse to render a wrapped value.
+//     They also refuse to render a wrapped value or a loader variable.
 //
 // A node stops before a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // continues from there once a later version runs. Only the operator can stop a node in this way.

@@ -51,6 +51,24 @@ func TestANodeRendersNoWrappedValue(t *testing.T) {
 	}
 }
 
+func TestANodeRendersNoLoaderVariable(t *testing.T) {
+	const text = "PATH=/bin\nA=secret(K)\nLD_PRELOAD=${A}\n"
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "x")
+		_, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), plain(text))
+		if e := dsv.AsError(err); e == nil || len(e.Faults) != 1 || e.Faults[0].Name != "LD_PRELOAD" {
+			t.Errorf("%v", err)
+		}
+		for _, q := range []dsv.EnvRequest{{Allow: []string{"LD_PRELOAD"}}, {Dialect: "json"}, {Answer: dsv.AnswerValues}} {
+			q.Text = []byte(text)
+			if _, err := gatewayenv.Process(ctx, n.Gateway.Secrets, n.Session(), request(q, "")); err != nil {
+				t.Errorf("%+v: %v", q, err)
+			}
+		}
+	})
+}
+
 func TestAnOptionOfAValueIsNotIgnored(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -26,7 +26,7 @@ type Secrets interface {
 func Process(ctx context.Context, secrets Secrets, s *gateway.Session, req envfile.Request) (dsv.Env, error) {
 	c := sessionAdapter{secrets, s}
 	req.Quota = c
-	req.RendersWrapped = !secrets.RefusesUnsafeReads(req.Namespace)
+	req.RendersUnsafe = !secrets.RefusesUnsafeReads(req.Namespace)
 	return envfile.Process(ctx, c, req)
 }
 

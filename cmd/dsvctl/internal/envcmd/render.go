@@ -183,8 +183,10 @@ func (o *envRenderOptions) render(
 		return err
 	}
 	defer file.Discard()
-	if err := secretio.KeepPrivate(a, file); err != nil {
-		return err
+	if len(e.Parsed.References()) > 0 {
+		if err := secretio.KeepPrivate(a, file); err != nil {
+			return err
+		}
 	}
 	if e.Stores() { // only now that all else is known to work
 		if _, err := e.Store(cmd.Context(), c, a.Note, plan); err != nil {

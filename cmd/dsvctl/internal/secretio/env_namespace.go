@@ -77,17 +77,17 @@ func noVariable(key string) string {
 
 // variableNames lists the keys of a namespace and its fallbacks that can name a variable.
 func (o *EnvOptions) variableNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace) ([]string, error) {
-	l, err := o.list(ctx, a, c, o.layersOf(ns.String()), false)
+	l, err := o.list(ctx, a, c, o.layersOf(ns.String()), false, len(o.Except) > 0)
 	if dsv.CodeOf(err) == dsv.CodeDenied {
 		a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 	}
 	if err != nil {
 		return nil, err
 	}
-	// Deleted secrets count as matches, so that a program still starts after the one that it has left out is deleted.
+	// A name without a value counts as a match, so that a program still starts after the secret that it leaves out is removed.
 	listed, err := transfer.Selection{Except: o.Except}.Filter(ns.String(), slices.Sorted(maps.Keys(l.counts)))
 	if err != nil {
-		return nil, err
+		return nil, dotenv.Refusal(ns.String(), dsv.AsError(err).Faults)
 	}
 	var names []string
 	for _, name := range listed {

@@ -1,6 +1,7 @@
 package secretio
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -28,8 +29,8 @@ type listing struct {
 	expired map[string]migrate.Listed // the names whose value would come from a secret that has expired
 }
 
-// list lists the layers, of which later ones win.
-func (o *ReadOptions) list(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive bool) (*listing, error) {
+// list lists the layers, of which later ones win. With withGone, it also has the names that were purged or moved away.
+func (o *ReadOptions) list(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, recursive, withGone bool) (*listing, error) {
 	l := &listing{
 		layers:  layers,
 		secrets: map[dsv.Path]migrate.Listed{},
@@ -38,7 +39,7 @@ func (o *ReadOptions) list(ctx context.Context, a *cmdutil.App, c *client.Client
 		expired: map[string]migrate.Listed{},
 	}
 	// A name that was purged or moved since may have had a value at an earlier time.
-	options := dsv.ListOptions{Deleted: true, SyncMarks: !o.At.IsZero(), Consistency: o.Consistency}
+	options := dsv.ListOptions{Deleted: true, SyncMarks: withGone || !o.At.IsZero(), Consistency: o.Consistency}
 	for _, layer := range layers {
 		listed, err := lookup.Listed(ctx, a, c, layer, recursive, options)
 		if err != nil {
@@ -88,7 +89,7 @@ func (l *listing) checkNoneExpired(names []string) error {
 	if len(faults) == 0 {
 		return nil
 	}
-	return dotenv.Refusal(strings.Join(l.layers, ","), faults)
+	return dotenv.Refusal(cmp.Or(strings.Join(l.layers, ","), "/"), faults)
 }
 
 // NameBelow returns the name of a listed secret in or below ns, as KEY or sub/namespace:KEY.

@@ -75,6 +75,7 @@ func WriteOut(ctx context.Context, a *cmdutil.App, out *OutFlags, text []byte) e
 }
 
 // KeepPrivate closes a file to others before it gets secrets, if a shell has opened it. file is nil for standard output.
+// It refuses a file that has content already, such as a log, whose readers must not lose it.
 // A runner of GitHub Actions reads its own files, possibly as another user.
 func KeepPrivate(a *cmdutil.App, file *outfile.File) error {
 	f, open := a.Stdout.(*os.File)
@@ -84,8 +85,11 @@ func KeepPrivate(a *cmdutil.App, file *outfile.File) error {
 	if !open || a.Getenv("GITHUB_ACTIONS") == "true" || !outfile.OthersCanRead(f) {
 		return nil
 	}
-	if err := f.Chmod(0o600); err != nil || outfile.OthersCanRead(f) {
-		return cmdutil.Usage("the values would go to a file that others can read: use --out FILE, or give export a FILE")
+	if info, err := f.Stat(); err == nil && info.Size() == 0 {
+		_ = f.Chmod(0o600) // The result is checked, since Windows reports no failure.
+	}
+	if outfile.OthersCanRead(f) {
+		return cmdutil.Usage("the values would go to a file that others can read: make it private, use --out FILE, or give export a FILE")
 	}
 	a.Note("note: the values go to a file that others could read, so it is made private")
 	return nil

@@ -81,7 +81,7 @@ func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Cli
 		}
 	}
 	for attempt := 1; ; attempt++ {
-		l, err := o.list(ctx, a, c, layers, from.Recursive)
+		l, err := o.list(ctx, a, c, layers, from.Recursive, false)
 		if err == nil && attempt == 1 {
 			err = o.noteUnlisted(ctx, a, c, l, from.Recursive)
 		}

@@ -122,15 +122,6 @@ An export is not a backup: it has no history and is not encrypted.`,
 	return cmd
 }
 
-// StopShell makes the output of a failed export in the format sh:export fail too, since eval ignores the exit code of the
-// command that made its text. The expansion ends a script, and leaves an interactive shell open.
-func StopShell(a *cmdutil.App, failed *cobra.Command) {
-	format := failed.Flags().Lookup("format")
-	if failed.Name() == "export" && format != nil && format.Value.String() == shellExport && slices.Contains(failed.Flags().Args(), "-") {
-		_ = a.Write([]byte(`: "${DSV_EXPORT_FAILED?no secret was loaded}"` + "\n")) // The command has an error already.
-	}
-}
-
 // read returns the secrets to export. narrow is as in [secretio.Source].
 func (o *exportOptions) read(ctx context.Context, a *cmdutil.App, c *client.Client, narrow func([]string) ([]string, error)) (secretio.Snapshot, error) {
 	got, err := o.ReadAll(ctx, a, c, secretio.Source{Namespace: a.Settings.Namespace, Recursive: o.recursive, Chosen: o.chosen, Narrow: narrow})

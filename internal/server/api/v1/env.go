@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/envfile"
@@ -48,6 +49,7 @@ func (c call) envOptions() (envfile.Request, error) {
 			DryRun:      dryRun,
 			Answer:      c.query.Get("answer"),
 			Dialect:     c.query.Get("dialect"),
+			Allow:       strings.Split(c.query.Get("allow"), ","),
 			At:          o.At,
 			Consistency: o.Consistency,
 		},

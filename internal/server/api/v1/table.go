@@ -91,7 +91,7 @@ func (Protocol) Routes() []api.Route {
 		},
 		{
 			Method: post, Pattern: ns + "/env", Guard: api.Authenticated, Write: true,
-			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "at", "consistency"),
+			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "allow", "at", "consistency"),
 		},
 		{
 			Method: get, Pattern: ns + "/watch", Guard: api.Namespace, Verbs: auth.Watch, LongPoll: true,

@@ -6,6 +6,7 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // readMetadata is GET {mount}/metadata/*.
@@ -69,6 +70,9 @@ func (c *call) writeMetadata() error {
 	if empty {
 		return c.replyEmpty()
 	}
+	if err := c.omitUnchangedAllowance(&change); err != nil {
+		return err
+	}
 	_, err = c.write(dsv.Op{Kind: dsv.OpSetMetadata, Metadata: &change})
 	switch {
 	case isAbsent(err):
@@ -83,6 +87,28 @@ func (c *call) writeMetadata() error {
 		c.warn(`"cas_required" set to false, but is mandated by backend config. This value will be ignored.`)
 	}
 	return c.replyEmpty()
+}
+
+// omitUnchangedAllowance rewrites a change that repeats the secret's [dotenv.AllowLoaderLabel] so that it leaves that
+// label alone, and needs no right for it. Vault's clients send all labels with each change.
+func (c *call) omitUnchangedAllowance(change *dsv.MetadataChange) error {
+	if !dotenv.AllowsLoader(change.Labels) {
+		return nil
+	}
+	secret, err := c.Gateway.Secrets.Presence(c.Context(), c.Session, routeVerbs(c.Call), c.Path)
+	if err != nil || !dotenv.AllowsLoader(secret.Labels) {
+		return err
+	}
+	labels := change.Labels.Map()
+	for name := range customMetadata(secret.Labels) {
+		if _, isGiven := labels[name]; change.ReplaceLabels && !isGiven {
+			labels[name] = "" // That removes it.
+		}
+	}
+	delete(labels, dotenv.AllowLoaderLabel)
+	change.ReplaceLabels = false
+	change.Labels, err = dsv.LabelsOf(labels)
+	return err
 }
 
 // customMetadata returns labels as Vault shows them: null if there are none.

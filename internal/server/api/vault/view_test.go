@@ -91,8 +91,8 @@ func testViewFields(t *testing.T, u user) {
 	u.want(t, "GET shop/data/prod/@all", 200, `"warnings":null`)
 	u.want(t, `PUT shop/data/prod/PW {"data":{"value":"x"}}`, 200, "")
 	u.want(t, "GET shop/data/prod/@all", 400, "dsvctl secret get shop/prod:PW --field value")
-	u.store(t, "shop/prod", "PW", `{"value":"x"}`) // Without the mark as JSON, it is meant as it stands.
-	u.want(t, "GET shop/data/prod/@all", 200, `"PW":"{\"value\":\"x\"}"`)
+	u.store(t, "shop/prod", "PW", `{"value":"y"}`) // Without the mark as JSON, it is meant as it stands.
+	u.want(t, "GET shop/data/prod/@all", 200, `"PW":"{\"value\":\"y\"}"`)
 
 	u.want(t, `POST sys/mounts/classic {"type":"kv","config":{"default_lease_ttl":60}}`, 204, "")
 	u.store(t, "classic/prod", "A", "a", "ttl", "5")
@@ -102,9 +102,9 @@ func testViewFields(t *testing.T, u user) {
 }
 
 func testViewRefusesLoaders(t *testing.T, u user) {
-	u.store(t, "load", "LD_PRELOAD", "x", "node_options", "x", "pa-th", "x", "ComSpec", "x", "DB_PATH", "x")
+	u.store(t, "load", "LD_PRELOAD", "x", "node_options", "x", "pa-th", "x", "ld-preload", "x", "ComSpec", "x", "DB_PATH", "x")
 	body := u.want(t, "GET load/data/@all", 400, "dsvctl secret label load:LD_PRELOAD dsv.allow-loader=true")
-	for key, want := range map[string]bool{"LD_PRELOAD": true, "node_options": true, "pa-th": true, "ComSpec": true, "DB_PATH": false} {
+	for key, want := range map[string]bool{"LD_PRELOAD": true, "node_options": true, "pa-th": true, "ld-preload": true, "ComSpec": true, "DB_PATH": false} {
 		if named := strings.Contains(body, "load:"+key+" can make programs run other code"); named != want {
 			t.Errorf("%s is named: %v, in %s", key, named, body)
 		}
@@ -117,6 +117,11 @@ func testViewRefusesLoaders(t *testing.T, u user) {
 	u.want(t, "GET allowed/data/@all", 400, "allowed:NODE_OPTIONS")
 	u.want(t, allow, 204, "")
 	writer.want(t, `PUT allowed/data/NODE_OPTIONS {"data":{"value":"y"}}`, 200, "")
+	for _, label := range []string{"first", "second"} { // Terraform sends all labels with each change.
+		labels := `"custom_metadata":{"dsv.allow-loader":"true","` + label + `":"x"}`
+		writer.want(t, "PUT allowed/metadata/NODE_OPTIONS {"+labels+"}", 204, "")
+		writer.want(t, "GET allowed/metadata/NODE_OPTIONS", 200, labels)
+	}
 	writer.want(t, "GET allowed/data/@all", 200, `"NODE_OPTIONS":"y"`)
 	writer.want(t, `PATCH allowed/metadata/NODE_OPTIONS {"custom_metadata":{"dsv.allow-loader":null}}`, 204, "")
 	u.want(t, "GET allowed/data/@all", 400, "allowed:NODE_OPTIONS")
