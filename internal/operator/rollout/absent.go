@@ -19,21 +19,26 @@ var ErrMachineLeftOut = errors.New("the rollback is not complete")
 // mayLeaveOut reports whether an update goes on without a machine that does not answer. Only a rollback does, since it
 // cannot wait, and the nodes must miss that machine too.
 func (u *Update) mayLeaveOut(ctx context.Context, silent Host, others []*target) bool {
-	if u.Stage != setup.InService || u.Partial || !isRollback(others) {
+	if u.Stage != setup.InService || u.Partial {
 		return false
 	}
-	return silent.Node == "" || u.AskNodes(ctx).isDown(silent.Node)
+	views := u.AskNodes(ctx)
+	return u.isRollback(others, views) && (silent.Node == "" || views.isDown(silent.Node))
 }
 
-// isRollback reports whether no machine gets a newer DSV, and one gets an older one or has yet to start it.
-func isRollback(targets []*target) bool {
-	goesBack := false
+// isRollback reports whether the package dsv is older than one that a machine has, or than a node that still runs, and
+// newer than none.
+func (u *Update) isRollback(targets []*target, views Views) bool {
+	runsLaterLevel := func(v View) bool {
+		return slices.ContainsFunc(v.Members, func(m dsv.MemberStatus) bool { return m.Node == v.Node && m.Level > u.packageLevel() })
+	}
+	goesBack := u.packageLevel() > 0 && slices.ContainsFunc(views, runsLaterLevel)
 	for _, t := range targets {
 		given := t.lacks(deb.DSV)
 		if given != nil && !given.IsOlderThan(t.state.Packages[deb.DSV]) {
 			return false
 		}
-		goesBack = goesBack || given != nil || slices.Contains(t.state.Processes[bundle.Node].Changed, "program")
+		goesBack = goesBack || given != nil
 	}
 	return goesBack
 }

@@ -47,7 +47,13 @@ func TestOnlyASafeRollbackLeavesOutAMachine(t *testing.T) {
 		version, why string
 		spoil        func(*fleet)
 	}{
-		"an upgrade":       {"2", "m3: no route", func(*fleet) {}},
+		"an upgrade": {"2", "m3: no route", func(*fleet) {}},
+		"the end of an upgrade": {"2", "m3: no route", func(f *fleet) {
+			for _, h := range f.hosts {
+				h.packages["dsv"] = "2"
+				h.processes[bundle.Node].changed = []string{"program"}
+			}
+		}},
 		"two machines":     {"0", "m4: no route", func(f *fleet) { f.powerOff("m4", true) }},
 		"only SSH is down": {"0", "m3: no route", func(f *fleet) { f.hosts["m3"].processes[bundle.Node].stopped = false }},
 		"one keeper left":  {"0", "too few keepers", func(f *fleet) { f.hosts["m2"].processes[bundle.Keeper].stopped = true }},

@@ -289,8 +289,8 @@ func (p *planner) finish(ctx context.Context) error {
 }
 
 // packageLevel returns the level that the given package dsv understands, or 0 without one.
-func (p *planner) packageLevel() int {
-	return slices.Max(append(lists.Map(p.Packages, func(given deb.Package) int { return given.Level }), 0))
+func (u *Update) packageLevel() int {
+	return slices.Max(append(lists.Map(u.Packages, func(given deb.Package) int { return given.Level }), 0))
 }
 
 func (p *planner) all() []*process {
