@@ -17,6 +17,7 @@ declare -A packages=(
 	[gcc]='gcc libc6-dev' # for the race detector
 	[mkfs.ext4]=e2fsprogs
 	[mvn]=maven
+	[ssh]=openssh-client
 	[systemd-sysusers]=systemd
 	[vim]=vim
 	[zsh]=zsh

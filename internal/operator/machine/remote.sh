@@ -102,7 +102,7 @@ install_packages() {
 	export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 	cd $uploads
 	files=$(printf './%s.deb ' "$@")
-	install="apt-get install -y -q -o DPkg::Lock::Timeout=120 --reinstall --allow-downgrades --no-remove --no-install-recommends $files"
+	install="apt-get install -y -q -o DPkg::Lock::Timeout=120 -o DPkg::Options::=--force-confold --reinstall --allow-downgrades --no-remove --no-install-recommends $files"
 	# A new machine may lack apt's lists, and an earlier run may have lost its power.
 	{ $install || { dpkg --configure -a; apt-get update -q; $install; }; } >log 2>&1 </dev/null || fail "$(tail -n 8 log)"
 }

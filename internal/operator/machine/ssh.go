@@ -19,22 +19,35 @@ type SSH string
 // DefaultSSH asks no questions, because several machines are reached at once.
 const DefaultSSH SSH = "ssh -o BatchMode=yes -o ConnectTimeout=10"
 
-// sharing has the options with which OpenSSH keeps a connection for the next command, and notices when it is dead.
-const sharing = " -o ControlMaster=auto -o ControlPersist=10 -o ServerAliveInterval=10 -o ControlPath="
+// sharingConfig has the options with which OpenSSH keeps a connection for the next command, and notices when it is dead.
+// The first value of an option counts, so the user's and the system's own settings win.
+const sharingConfig = `Include ~/.ssh/config /etc/ssh/ssh_config
+ControlMaster auto
+ControlPath %s/%%C
+ControlPersist 10
+ServerAliveInterval 10
+`
 
-// IsOpenSSH reports whether the command takes the options of OpenSSH.
-func (s SSH) IsOpenSSH() bool { return s == "ssh" || strings.HasPrefix(string(s), "ssh ") }
+// sharingFlag matches what Sharing adds to a command.
+var sharingFlag = regexp.MustCompile(`^ssh -F \S+/sharing\.conf`)
 
-// Sharing returns a command of OpenSSH that logs in to each machine once, since firewalls such as ufw limit the rate of
-// logins. Its sockets go into a private folder, whose name must be short and need no quotes. The user's own options
-// come first, and so win.
-func (s SSH) Sharing(folder string) SSH { return s + SSH(sharing+folder+"/%C") }
+// Sharing returns a command that logs in to each machine once, since firewalls such as ufw limit the rate of logins.
+// It puts a file and the sockets into a private folder, whose name must be short and need no quotes. Any other program
+// than ssh stays as it is, and a -F of the user's comes later and wins.
+func (s SSH) Sharing(folder string) (SSH, error) {
+	options, isOpenSSH := strings.CutPrefix(string(s)+" ", "ssh ")
+	if !isOpenSSH {
+		return s, nil
+	}
+	file := folder + "/sharing.conf"
+	if err := os.WriteFile(file, fmt.Appendf(nil, sharingConfig, folder), 0o600); err != nil {
+		return s, err
+	}
+	return SSH(strings.TrimSpace("ssh -F " + file + " " + options)), nil
+}
 
 // AsGiven undoes Sharing.
-func (s SSH) AsGiven() SSH {
-	given, _, _ := strings.Cut(string(s), sharing)
-	return SSH(given)
-}
+func (s SSH) AsGiven() SSH { return SSH(sharingFlag.ReplaceAllString(string(s), "ssh")) }
 
 const (
 	remoteTime = 3 * time.Minute

@@ -27,7 +27,7 @@ type site struct {
 }
 
 var standIns = map[string]string{
-	"ssh": `while [ "$1" = -o ]; do shift 2; done
+	"ssh": `while [ "$1" = -o ] || [ "$1" = -F ]; do shift 2; done
 export MACHINE="$SITE/$1"
 cd "$MACHINE" 2>/dev/null || { echo "ssh: connect to host $1: No route to host" >&2; exit 255; }
 exec sh -c "$2"`,

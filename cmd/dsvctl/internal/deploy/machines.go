@@ -29,15 +29,13 @@ func SSHFlag(a *cmdutil.App, c *cobra.Command) func() machine.SSH {
 	given := c.Flags().String("ssh", "", "command that logs in to a machine, like 'ssh -l admin' (DSV_SSH)")
 	return sync.OnceValue(func() machine.SSH {
 		ssh := cmp.Or(machine.SSH(*given), machine.SSH(a.Getenv("DSV_SSH")), machine.DefaultSSH)
-		if !ssh.IsOpenSSH() {
-			return ssh
-		}
 		sockets, err := os.MkdirTemp("/tmp", "dsvctl-ssh") // TMPDIR may be too long for the name of a socket.
 		if err != nil {
 			return ssh // Each step then logs in by itself.
 		}
 		cobra.OnFinalize(func() { _ = os.RemoveAll(sockets) })
-		return ssh.Sharing(sockets)
+		ssh, _ = ssh.Sharing(sockets) // After an error it is unchanged.
+		return ssh
 	})
 }
 
