@@ -50,6 +50,7 @@ type Op struct {
 	Force         bool             `json:"force,omitempty"`           // a new version is made even if the value is current already
 	Expires       Time             `json:"expires,omitzero"`          // when the version that is written or undeleted expires
 	TTLSeconds    int64            `json:"ttl_seconds,omitempty"`     // the same, counted from the write
+	NoExpiry      bool             `json:"no_expiry,omitempty"`       // the version gets no expiry even if its value has or had one; a limit still applies
 	Due           Time             `json:"due,omitzero"`              // the date by which the value should be replaced; reads still work after it
 	Metadata      *MetadataChange  `json:"metadata,omitempty"`        // of set_metadata; a create, update, put or import may have it too
 	Import        *ImportedVersion `json:"import,omitempty"`          // of an import

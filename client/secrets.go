@@ -33,6 +33,7 @@ type WriteOptions struct {
 	Force         bool
 	Expires       time.Time
 	TTL           time.Duration // is rounded up to seconds
+	NoExpiry      bool
 	Metadata      *dsv.MetadataChange
 	Due           time.Time
 
@@ -71,6 +72,7 @@ func (o *WriteOptions) addTo(op dsv.Op) dsv.Op {
 	if o.TTL < 0 {
 		op.TTLSeconds = -1 // The node refuses it. Rounding could make it 0, which never expires.
 	}
+	op.NoExpiry = o.NoExpiry
 	op.Metadata = o.Metadata
 	op.Due = dsv.Time{Time: o.Due}
 	if o.MovedTo != (dsv.Path{}) {
@@ -88,7 +90,8 @@ func (c *Client) Create(ctx context.Context, p dsv.Path, value dsv.Secret, o *Wr
 	return c.write(ctx, "create", http.MethodPost, p, "", value, o)
 }
 
-// Update makes a new version of a live secret.
+// Update makes a new version of a live secret. If the caller may read it and its value is the same, that version stays,
+// with each date that o does not give.
 func (c *Client) Update(ctx context.Context, p dsv.Path, value dsv.Secret, o *WriteOptions) (dsv.Written, error) {
 	return c.write(ctx, "update", http.MethodPut, p, "?upsert=false", value, o)
 }

@@ -45,20 +45,34 @@ func (t *transaction) replay(ctx context.Context, first direct.Verdict) error {
 		if !mayRead(path) {
 			return dsv.Secret{}, nil
 		}
-		queries := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
-		got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: queries, MinPosition: new(first.Position())})
-		if err == nil && dsv.CodeOf(got.results[0].Err) == dsv.CodeDeleted {
-			err = got.results[0].Err
+		got, err := t.readStored(ctx, path, number, new(first.Position()))
+		if err == nil && dsv.CodeOf(got.Err) == dsv.CodeDeleted {
+			err = got.Err
 		}
 		if err != nil {
 			return dsv.Secret{}, notComparedError(err)
 		}
-		return got.results[0].Value, nil
+		return got.Value, nil
 	})
 	if err != nil {
 		return err
 	}
 	return t.succeed(first)
+}
+
+// readStored reads a version by its meta.Version.Number.
+func (t *transaction) readStored(ctx context.Context, path dsv.Path, number uint64, from *dsv.Position) (request.ReadResult, error) {
+	queries := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
+	return t.s.fetchOne(ctx, t.NS, direct.Read{Queries: queries, MinPosition: from})
+}
+
+// refuseRevival refuses a write that would store an expired value again without an expiry. As at a gateway, a value
+// that cannot be read is not compared, so that it can always be replaced.
+func (t *transaction) refuseRevival(ctx context.Context, begun direct.BeginResponse) error {
+	return t.CheckRevival(begun.Expired, func(path dsv.Path, number uint64) (dsv.Secret, error) {
+		got, _ := t.readStored(ctx, path, number, nil)
+		return got.Value, nil
+	})
 }
 
 func notComparedError(cause error) error {
@@ -80,7 +94,7 @@ func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginRe
 		trims[0] = begun.Trims
 		indexes, err = t.compareBegunSize(ctx, c, begun, found)
 	} else {
-		indexes, err = t.compareBatchSizes(ctx, c, found, trims)
+		indexes, err = t.observeChanged(ctx, c, found, trims)
 	}
 	if err != nil {
 		return nil, nil, false, err
@@ -119,9 +133,9 @@ func (t *transaction) compareBegunSize(ctx context.Context, c *cluster, begun di
 	return indexes, nil
 }
 
-// compareBatchSizes observes the operations of a batch whose secrets have no live version of the same size, and returns
+// observeChanged observes the operations of a batch whose secrets have no live version with the same value, and returns
 // the indexes of the others that the caller may read. It also notes which secrets lose old versions by a write.
-func (t *transaction) compareBatchSizes(ctx context.Context, c *cluster, found []request.Observation, trims []bool) (toRead []int, _ error) {
+func (t *transaction) observeChanged(ctx context.Context, c *cluster, found []request.Observation, trims []bool) (toRead []int, _ error) {
 	indexes, err := t.readable(ctx, t.Comparable(c.Level))
 	if err != nil || len(indexes) == 0 {
 		return nil, err
@@ -143,7 +157,27 @@ func (t *transaction) compareBatchSizes(ctx context.Context, c *cluster, found [
 			toRead = append(toRead, i)
 		}
 	}
-	return toRead, nil
+	return t.withoutChanged(ctx, toRead), nil
+}
+
+// withoutChanged returns the indexes without those whose values differ from the live ones, as far as one read for all of
+// them shows that. If a secret has changed since its size was compared, the log rejects its check.
+func (t *transaction) withoutChanged(ctx context.Context, indexes []int) (rest []int) {
+	if len(indexes) < 2 {
+		return indexes
+	}
+	queries := lists.Map(indexes, func(i int) request.ReadQuery { return request.ReadQuery{Key: t.Ops[i].Key, Value: true} })
+	results, err := t.s.read(ctx, t.NS, queries, dsv.Strict)
+	if err != nil { // Each value gets a read of its own, which reports why.
+		return indexes
+	}
+	defer request.Wipe(results)
+	for n, i := range indexes {
+		if results[n].Err != nil || results[n].Value.Equal(t.Ops[i].Value) {
+			rest = append(rest, i)
+		}
+	}
+	return rest
 }
 
 // readable returns those of the indexes whose secrets the caller may read.
@@ -183,14 +217,10 @@ func (t *transaction) observe(ctx context.Context, c *cluster, index int) (reque
 	if err != nil {
 		return found, nil
 	}
-	same, renews := t.Compare(index, *item.Current, got.results[0].Value, c.Level)
-	if !same {
-		return found, nil
-	}
-	found.Same = item.Current
-	found.Renews = renews
+	found = t.Compare(index, found, *item.Current, got.results[0].Value, c.Level)
 	found.Position = got.results[0].Position
-	found.Confirmed = !renews && len(t.Ops) == 1 && !got.pending && t.isNewestInLog(ctx, item.Found)
+	changesNothing := found.Same != nil && !found.Renews
+	found.Confirmed = changesNothing && len(t.Ops) == 1 && !got.pending && t.isNewestInLog(ctx, item.Found)
 	return found, nil
 }
 

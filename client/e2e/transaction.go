@@ -111,6 +111,9 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 	if expired != nil {
 		return expired
 	}
+	if err := t.refuseRevival(ctx, begun); err != nil {
+		return err
+	}
 	todo, unchanged, compared, err := t.plan(ctx, c, begun)
 	if err != nil {
 		return err

@@ -142,6 +142,8 @@ type BeginResponse struct {
 	// An earlier release sets neither of these.
 	Unreadable bool   `json:"unreadable,omitempty"` // the caller may not read the first secret
 	Live       uint64 `json:"live,omitempty"`       // otherwise, the number of its live version, or 0 if it has none
+
+	Expired map[int]uint64 `json:"expired,omitempty"` // see request.Write.CheckRevival; from level 9 on
 }
 
 // Prepare is the first part of a prepare request. The PREPARE and the holder's shards follow it.

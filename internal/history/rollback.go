@@ -72,8 +72,8 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 		old.Expires = dsv.Time{}
 	}
 	planned := s.plan(step, old, last)
-	// From that level on, a batch would keep the properties of a live version that has the same value.
-	planned.Op.Force = planned.Op.Kind == dsv.OpUpdate && r.Level >= meta.RenewLevel
+	// From that level on, a write of the same value would keep the properties of the last version.
+	planned.Op.Force = planned.Op.HasValue() && r.Level >= meta.RenewLevel
 	planned.Detail = cmp.Or(s.limitWarning(*planned.Op, r.Now), expiry.Warning(planned.Op.Expires))
 	for _, o := range []obstacle{r.identityObstacle(s), s.trimObstacle(old), valueObstacle(old, last, r.Now), s.writeObstacle(*planned.Op, last)} {
 		if o.reason != "" {

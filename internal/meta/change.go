@@ -93,6 +93,9 @@ func (m *machine) boundary(s *opState) int64 {
 // one begins.
 func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
 	from, row := m.boundary(s), s.secret.row
+	v := m.newVersion(t, i)
+	v.Interval = &metapb.Interval{FromUs: from}
+	v.ExpiresUs = s.expiry(from, 0)
 	if row.GetLive() {
 		old, err := m.version(s.path, row.GetLastVersion())
 		if err != nil {
@@ -100,6 +103,9 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 		}
 		if t.config.Level >= DueLevel {
 			res.Replaced = replacedOptions(old.row)
+		}
+		if s.op.GetInheritsDates() && !Expired(old.row.GetExpiresUs(), from) {
+			v.ExpiresUs, v.DueUs = s.renewedDates(old.row, from)
 		}
 		if err := m.closeAt(s, old, from, ""); err != nil {
 			return err
@@ -109,9 +115,6 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 		res.Replaced = &metapb.Replaced{Moved: true}
 	}
 	row.LastVersion++
-	v := m.newVersion(t, i)
-	v.Interval = &metapb.Interval{FromUs: from}
-	v.ExpiresUs = s.expiry(from, 0)
 	s.makeLive(v, res)
 	s.trim()
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, v)

@@ -91,7 +91,7 @@ func (p *Prepare) Void(c Config) string {
 		if hasPlainValues(op) && c.Level < PlainValuesLevel {
 			return VoidMalformed
 		}
-		if op.GetKind() == metapb.OpKind_RENEW && c.Level < RenewLevel {
+		if needsRenewLevel(op) && c.Level < RenewLevel {
 			return VoidMalformed
 		}
 		if hasIfPlain(op) && c.Level < IfPlainLevel {
@@ -180,7 +180,7 @@ func validShape(op *metapb.Op) bool {
 	named := op.GetVersions()
 	switch {
 	case k < metapb.OpKind_CREATE || k > metapb.OpKind_RENEW,
-		op.KeepsDue != nil && k != metapb.OpKind_RENEW,
+		!validRenewal(op),
 		op.GetAll() != (k == metapb.OpKind_DESTROY && len(named) == 0),
 		len(named) > 0 && !namesVersions(k),
 		k == metapb.OpKind_PURGE && op.KnownVersion == nil:

@@ -9,8 +9,7 @@ import (
 // keepsVersion reports whether operations of this kind stand for an update or put whose value is current already.
 func keepsVersion(k metapb.OpKind) bool { return k == metapb.OpKind_KEEP || k == metapb.OpKind_RENEW }
 
-// renew gives the live version the dates that a new version would get. It keeps each date that neither the operation
-// nor a limit sets.
+// renew gives the live version the dates that a new version would get, and keeps the others.
 func (m *machine) renew(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
 	v, err := m.version(s.path, row.GetLastVersion())
@@ -21,17 +20,41 @@ func (m *machine) renew(s *opState, res *metapb.OpResult) error {
 		m.touch(s)
 	}
 	now := m.boundary(s)
-	if expires := s.expiry(now, 0); expires != 0 {
-		v.row.ExpiresUs = expires
+	if s.expiry(now, 0) != 0 {
 		v.row.RenewedUs = now
 	}
-	if !s.op.GetKeepsDue() || v.row.GetDueUs() == 0 {
-		v.row.DueUs = cmp.Or(s.op.GetOptions().GetDueUs(), v.row.GetDueUs())
-	}
+	v.row.ExpiresUs, v.row.DueUs = s.renewedDates(v.row, now)
 	row.ExpiresUs = v.row.GetExpiresUs()
 	row.DueUs = v.row.GetDueUs()
 	s.reportKept(res, RenewLevel)
 	return m.put(v.key, v.old, v.row)
+}
+
+// renewedDates returns the dates of a value that is stored again at now. It keeps each date of old that neither the
+// operation nor a limit sets.
+func (s *opState) renewedDates(old *metapb.VersionRow, now int64) (expires, due int64) {
+	expires = s.expiry(now, 0)
+	if expires == 0 && !s.op.GetDropsExpiry() {
+		expires = old.GetExpiresUs()
+	}
+	given := s.op.GetOptions().GetDueUs()
+	if s.op.GetKeepsDue() {
+		return expires, cmp.Or(old.GetDueUs(), given)
+	}
+	return expires, cmp.Or(given, old.GetDueUs())
+}
+
+// needsRenewLevel reports whether an operation stores a value again, and so takes dates from the live version.
+func needsRenewLevel(op *metapb.Op) bool {
+	return op.GetKind() == metapb.OpKind_RENEW || op.InheritsDates != nil
+}
+
+// validRenewal reports whether an operation has the fields of a renewal only if it can use them.
+func validRenewal(op *metapb.Op) bool {
+	if op.InheritsDates != nil {
+		return op.GetKind() == metapb.OpKind_UPDATE || op.GetKind() == metapb.OpKind_PUT
+	}
+	return op.GetKind() == metapb.OpKind_RENEW || op.KeepsDue == nil && op.DropsExpiry == nil
 }
 
 // reportKept completes the result of a KEEP or RENEW.

@@ -43,24 +43,58 @@ func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 	}
 }
 
-// Compare reports whether the live version v, which has the given value, can stand for the version that an operation
-// would make. If so, renews says whether the operation changes the dates of v or the metadata of its secret.
+// Compare completes the observation of an operation with the live version v, which has the given value.
 //
 // A version keeps each property that the operation does not give. Only a new version can gain the JSON mark.
-func (w *Write) Compare(index int, v Current, value dsv.Secret, level uint32) (same, renews bool) {
+func (w *Write) Compare(index int, found Observation, v Current, value dsv.Secret, level uint32) Observation {
 	op := w.Ops[index]
 	switch {
 	case !op.expects(v), value.Reveal() == nil, !value.Equal(op.Value):
-		return false, false
 	case w.KeepSame:
-		return true, false
-	case v.Limits.GetCasRequired() && len(op.expectedVersions()) == 0, op.Options.GetJson() && !v.JSON:
-		return false, false
+		found.Same = &v
+	case v.Limits.GetCasRequired() && len(op.expectedVersions()) == 0: // The log refuses it.
+	case op.Options.GetJson() && !v.JSON:
+		found.Inherits = level >= meta.RenewLevel
 	case v.hasExpiryOf(op, time.Now(), level) && v.hasDueOf(op) && op.Options.GetMetadata() == nil:
-		return true, false
+		found.Same = &v
+	case level >= meta.RenewLevel:
+		found.Same = &v
+		found.Renews = true
 	}
-	return level >= meta.RenewLevel, level >= meta.RenewLevel
+	return found
 }
+
+// MayRevive reports whether the operation could make an expired value live for ever, without the caller's saying so.
+func (op Op) MayRevive() bool {
+	creates := op.Kind == metapb.OpKind_CREATE || op.Kind == metapb.OpKind_PUT
+	needsLive := op.IfVersion != nil && *op.IfVersion != 0 // The log refuses it.
+	return creates && !needsLive && !op.Forced && !op.NoExpiry && op.Options.GetExpiresUs() == 0 && op.Options.GetTtlS() == 0
+}
+
+// CheckRevival refuses a write that stores an expired value again without an expiry, since a job that repeats its write
+// would otherwise undo every expiry. expired has, by operation, the meta.Version.Number that has expired. stored is as
+// for CheckReplay.
+func (w *Write) CheckRevival(expired map[int]uint64, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
+	for i, op := range w.Ops {
+		if expired[i] == 0 || !op.MayRevive() {
+			continue
+		}
+		value, err := stored(w.Path(i), expired[i])
+		if err != nil {
+			return err
+		}
+		same := value.Reveal() != nil && value.Equal(op.Value)
+		value.Wipe()
+		if same {
+			return WithOp(errRevival, "", w.Path(i).String())
+		}
+	}
+	return nil
+}
+
+var errRevival = dsv.E(dsv.KindUnprocessable, dsv.CodeUnprocessable,
+	"this value has expired, and would come back without an expiry: store a new value, or this one with an expiry "+
+		"(dsvctl secret put --expires 30d or none; no_expiry over HTTP)")
 
 // expectedVersions returns the version numbers that the conditions of an operation name.
 func (op Op) expectedVersions() (numbers []uint64) {
@@ -93,7 +127,7 @@ func (v Current) hasExpiryOf(op Op, now time.Time, level uint32) bool {
 	case given != 0 && (ttl == 0 || given <= now.Add(ttl).UnixMicro()):
 		return v.Expires == given
 	case ttl == 0:
-		return true
+		return v.Expires == 0 || !op.NoExpiry
 	}
 	gain := now.Add(ttl).Sub(time.UnixMicro(v.Expires))
 	return level < meta.RenewLevel && meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)

@@ -100,6 +100,11 @@ var opFields = []opField{
 		toLog: func(o *metapb.OpOptions, op callerOp) { o.TtlS = uint32(op.TTLSeconds) },
 	},
 	{
+		name:  "no_expiry",
+		given: func(op dsv.Op) bool { return op.NoExpiry },
+		kinds: putsAnd(),
+	},
+	{
 		name:  "due",
 		given: func(op dsv.Op) bool { return !op.Due.IsZero() },
 		kinds: putsAnd(dsv.OpImport),

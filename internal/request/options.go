@@ -29,6 +29,8 @@ func checkOptions(op dsv.Op) error {
 		return dsv.Invalid("value", "is marked as JSON, but is not a JSON object")
 	case op.TTLSeconds != 0 && !op.Expires.IsZero():
 		return dsv.Invalid("expires", "cannot be combined with ttl_seconds: give one of the two")
+	case op.NoExpiry && (op.TTLSeconds != 0 || !op.Expires.IsZero()):
+		return dsv.Invalid("no_expiry", "cannot be combined with expires or ttl_seconds")
 	case !validSyncMark(op.SyncMark):
 		return errSyncMark
 	case op.Metadata != nil && op.Metadata.SyncMark != "":
@@ -215,6 +217,7 @@ func (a Author) logOp(ns dsv.Namespace, op dsv.Op, m Meta) Op {
 		Options:      a.logOptions(ns, op),
 		Forced:       op.Force,
 		DueIsDefault: dueIsDefault,
+		NoExpiry:     op.NoExpiry,
 	}
 }
 

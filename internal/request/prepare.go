@@ -87,8 +87,10 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis B
 			RequestedKind: o.RequestedKind,
 			Options:       o.Options,
 		}
-		if o.Kind == metapb.OpKind_RENEW && o.DueIsDefault {
-			op.KeepsDue = new(true)
+		if o.Kind == metapb.OpKind_RENEW || o.InheritsDates {
+			op.InheritsDates = trueOrNil(o.InheritsDates)
+			op.KeepsDue = trueOrNil(o.DueIsDefault)
+			op.DropsExpiry = trueOrNil(o.NoExpiry)
 		}
 		if o.needsKnownVersion(conf.Level) {
 			op.KnownVersion = new(basis.Known[i])
@@ -108,6 +110,13 @@ func (w *Write) Seal(conf *meta.Config, tx dsv.TxID, gateway dsv.NodeID, basis B
 	}
 	prepare, err = proto.Marshal(p)
 	return prepare, shards, err
+}
+
+func trueOrNil(b bool) *bool {
+	if !b {
+		return nil
+	}
+	return &b
 }
 
 // hashFor returns the fastest hash for the shards of a value that all nodes understand.

@@ -41,6 +41,7 @@ type Observation struct {
 	Live     uint64   // the public number of the version that was compared, or 0 if none is live
 	Same     *Current // that version, if the update would only duplicate it; a lost value is never the same
 	Renews   bool     // the update changes the dates of Same, or the metadata of its secret
+	Inherits bool     // the value is current already, but needs a new version, which takes the dates along
 	Position dsv.Position
 
 	Pending   bool // an undecided write may change the secret, or a dishonest holder may have hidden one
@@ -140,7 +141,7 @@ func (u *Update) Repeats() bool { return u.overtakes > 0 }
 // Contended reports whether other values keep overtaking an operation, so that it may be written without a check. That
 // is allowed only where writes destroy no old versions.
 func (u *Update) Contended(index int, found Observation) bool {
-	differs := found.Compared && found.Same == nil
+	differs := found.Compared && found.Same == nil && !found.Inherits
 	return differs && u.Repeats() && (u.overtakes >= maxOvertakes || found.Live >= u.first[index]+maxOvertakes)
 }
 
@@ -164,6 +165,7 @@ func (u *Update) Plan(w Write, found []Observation, level uint32) *Write {
 	w.Ops = slices.Clone(w.Ops)
 	w.Checks = slices.Clip(w.Checks)
 	for i, op := range w.Ops {
+		w.Ops[i].InheritsDates = found[i].Inherits
 		if found[i].Same != nil {
 			w.Ops[i] = op.withoutVersion(found[i])
 		}
@@ -216,6 +218,7 @@ func (op Op) withoutVersion(found Observation) Op {
 	if found.Renews {
 		out.Kind = metapb.OpKind_RENEW
 		out.DueIsDefault = op.DueIsDefault
+		out.NoExpiry = op.NoExpiry
 	}
 	return out
 }

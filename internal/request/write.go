@@ -61,12 +61,14 @@ type Op struct {
 	Options       *metapb.OpOptions
 	Forced        bool // it makes a version even if its value is current already
 	DueIsDefault  bool // its due date is that of a certificate in its value, and not the caller's
+	NoExpiry      bool // as in dsv.Op
+	InheritsDates bool // it makes a version of the value that is current already
 }
 
 // GivesDatesOrMetadata reports whether the caller has given the operation an expiry, a due date, labels or limits.
 func (op Op) GivesDatesOrMetadata() bool {
 	o := op.Options
-	return o.GetExpiresUs() != 0 || o.GetTtlS() != 0 || o.GetDueUs() != 0 && !op.DueIsDefault || o.GetMetadata() != nil
+	return op.NoExpiry || o.GetExpiresUs() != 0 || o.GetTtlS() != 0 || o.GetDueUs() != 0 && !op.DueIsDefault || o.GetMetadata() != nil
 }
 
 // Write is one transaction in one namespace. All its operations take effect or none.

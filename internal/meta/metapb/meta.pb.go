@@ -1267,7 +1267,10 @@ type Op struct {
 	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`                               // KEEP, RENEW: the version that has the value
 	KnownVersion  *uint64                `protobuf:"varint,10,opt,name=known_version,json=knownVersion,proto3,oneof" json:"known_version,omitempty"`                     // DESTROY, from level 3 on: the last version that its gateway knew of
 	Options       *OpOptions             `protobuf:"bytes,11,opt,name=options,proto3" json:"options,omitempty"`                                                          // from level 4 on
-	KeepsDue      *bool                  `protobuf:"varint,12,opt,name=keeps_due,json=keepsDue,proto3,oneof" json:"keeps_due,omitempty"`                                 // RENEW: due_us is only for a version that has no due date
+	// From level 9 on.
+	InheritsDates *bool `protobuf:"varint,14,opt,name=inherits_dates,json=inheritsDates,proto3,oneof" json:"inherits_dates,omitempty"` // UPDATE, PUT: it has the value of the live version, and gets its dates as a RENEW would
+	KeepsDue      *bool `protobuf:"varint,12,opt,name=keeps_due,json=keepsDue,proto3,oneof" json:"keeps_due,omitempty"`                // RENEW, or with inherits_dates: due_us is only for a version that has no due date
+	DropsExpiry   *bool `protobuf:"varint,13,opt,name=drops_expiry,json=dropsExpiry,proto3,oneof" json:"drops_expiry,omitempty"`       // RENEW, or with inherits_dates: the expiry is not kept
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1379,9 +1382,23 @@ func (x *Op) GetOptions() *OpOptions {
 	return nil
 }
 
+func (x *Op) GetInheritsDates() bool {
+	if x != nil && x.InheritsDates != nil {
+		return *x.InheritsDates
+	}
+	return false
+}
+
 func (x *Op) GetKeepsDue() bool {
 	if x != nil && x.KeepsDue != nil {
 		return *x.KeepsDue
+	}
+	return false
+}
+
+func (x *Op) GetDropsExpiry() bool {
+	if x != nil && x.DropsExpiry != nil {
+		return *x.DropsExpiry
 	}
 	return false
 }
@@ -4444,7 +4461,7 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12 \n" +
 	"\tshare_set\x18\x03 \x01(\fH\x00R\bshareSet\x88\x01\x01B\f\n" +
 	"\n" +
-	"_share_set\"\xd8\x03\n" +
+	"_share_set\"\xd0\x04\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -4459,12 +4476,16 @@ const file_meta_proto_rawDesc = "" +
 	"\fkept_version\x18\t \x01(\x04R\vkeptVersion\x12(\n" +
 	"\rknown_version\x18\n" +
 	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01\x120\n" +
-	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptions\x12 \n" +
-	"\tkeeps_due\x18\f \x01(\bH\x02R\bkeepsDue\x88\x01\x01B\r\n" +
+	"\aoptions\x18\v \x01(\v2\x16.dsv.meta.v1.OpOptionsR\aoptions\x12*\n" +
+	"\x0einherits_dates\x18\x0e \x01(\bH\x02R\rinheritsDates\x88\x01\x01\x12 \n" +
+	"\tkeeps_due\x18\f \x01(\bH\x03R\bkeepsDue\x88\x01\x01\x12&\n" +
+	"\fdrops_expiry\x18\r \x01(\bH\x04R\vdropsExpiry\x88\x01\x01B\r\n" +
 	"\v_if_versionB\x10\n" +
-	"\x0e_known_versionB\f\n" +
+	"\x0e_known_versionB\x11\n" +
+	"\x0f_inherits_datesB\f\n" +
 	"\n" +
-	"_keeps_due\"\xba\x04\n" +
+	"_keeps_dueB\x0f\n" +
+	"\r_drops_expiry\"\xba\x04\n" +
 	"\tOpOptions\x12+\n" +
 	"\x0fif_last_version\x18\x01 \x01(\x04H\x00R\rifLastVersion\x88\x01\x01\x12%\n" +
 	"\x0eignore_missing\x18\x02 \x01(\bR\rignoreMissing\x12\x12\n" +

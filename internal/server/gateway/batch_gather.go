@@ -157,7 +157,7 @@ func (r *batchRead) combineAll(ctx context.Context) (first error) {
 			first = w.batchError(err)
 		}
 		entries[i] = audit.Entry{
-			Operation: dsv.AuditRead,
+			Operation: cmp.Or(w.purpose, dsv.AuditRead),
 			Outcome:   audit.OutcomeOf(err),
 			Path:      w.version.Path,
 			Set:       w.version.ShareSet,

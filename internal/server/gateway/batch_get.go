@@ -178,6 +178,7 @@ type wantedValue struct {
 	dst     *dsv.Secret
 	reading *repair.ReadResult // receives the states of the value's shards
 	index   int                // of its query, counted from 1
+	purpose dsv.AuditOp        // as in query
 }
 
 // batchError turns an error in reading this value into the error of the whole batch.
@@ -229,5 +230,6 @@ func (sec *Secrets) queryOf(s *Session, w wantedValue) *query {
 		needValue:  true,
 		fresh:      true,
 		minTransit: minBatchTransit,
+		purpose:    w.purpose,
 	}
 }

@@ -44,6 +44,9 @@ func (h Holder) Begin(ctx context.Context, q direct.Begin) (out direct.BeginResp
 	}
 	out.T0 = h.server.partitions.EstimateE(p)
 	err = h.server.db.View(func(tx store.Txn) (err error) {
+		if out.Expired, err = expiredVersions(tx, h.session, w, conf); err != nil {
+			return err
+		}
 		out.Basis, err = w.ReadBasis(tx, conf)
 		out.Unreadable = !h.session.Can(OnSecret(auth.Read, w.Path(0)))
 		if err != nil || out.Unreadable {

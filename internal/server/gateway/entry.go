@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"encoding/json/jsontext"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -13,7 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -138,12 +138,12 @@ func (sec *Secrets) withDatesOfSameValue(ctx context.Context, s *Session, path d
 		return v.At(time.Now().UnixMicro()), err
 	})
 	hasDates := live.Expires != 0 || live.Due != 0
-	if err != nil || !hasDates || !live.Live() || live.PaddedSize != shard.PaddedSize(op.Value.Len()) {
+	if err != nil || !hasDates || !live.Live() {
 		return op, err
 	}
 	value, err := sec.valueToCompare(ctx, s, path, live.Number)
 	defer value.Wipe()
-	if value.Reveal() == nil || !value.Equal(op.Value) {
+	if value.Reveal() == nil || !value.Equal(op.Value) && !(op.JSON && sameJSON(value, op.Value)) {
 		return op, err
 	}
 	op.Due = dsv.TimeOf(live.Due)
@@ -151,6 +151,20 @@ func (sec *Secrets) withDatesOfSameValue(ctx context.Context, s *Session, path d
 		op.Expires = dsv.TimeOf(live.Expires)
 	}
 	return op, nil
+}
+
+// sameJSON reports whether two values are the same JSON in other bytes, as Vault's clients send them.
+func sameJSON(a, b dsv.Secret) bool {
+	canonical := func(s dsv.Secret) (jsontext.Value, error) {
+		v := jsontext.Value(s.Reveal()).Clone()
+		err := v.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
+		return v, err
+	}
+	first, firstErr := canonical(a)
+	defer clear(first)
+	second, secondErr := canonical(b)
+	defer clear(second)
+	return firstErr == nil && secondErr == nil && dsv.SecretOf(first).Equal(dsv.SecretOf(second))
 }
 
 // secretForm is what decides in which form an entry is written.

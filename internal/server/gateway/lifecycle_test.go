@@ -78,7 +78,8 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 		}
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpUpdate}, dsv.CodeExpired)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, IfVersion: num(2)}, dsv.CodeVersionMismatch)
-		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpCreate, IfLastVersion: num(2)}, "")
+		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpCreate}, dsv.CodeUnprocessable)
+		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpCreate, IfLastVersion: num(2), NoExpiry: true}, "")
 		endsAtExpiry()
 	})
 }

@@ -181,11 +181,11 @@ func TestAnEntryWithTheSameValueKeepsItsDatesInANewVersion(t *testing.T) {
 		first := putOp("K", `{"a":"1"}`)
 		first.Expires, first.Due = after(time.Hour), after(time.Minute)
 		writeBatch(t, n, n.Session(), gateway.Meta{}, first)
-		for i, value := range []string{`{"a":"1"}`, `{"a":"2"}`} {
+		for i, value := range []string{`{"a":"1"}`, `{ "a": "1" }`, `{"a":"2"}`} {
 			op := putOp("K", value)
-			op.Force = true
+			op.Force, op.JSON = true, true
 			w, _, err := n.Gateway.Secrets.WriteEntry(t.Context(), n.Session(), path("K").NS, op, gateway.PlainForm{}, gateway.Meta{})
-			if keeps := w.Expires == first.Expires && w.Due == first.Due; err != nil || w.Version != uint64(i+2) || keeps != (i == 0) {
+			if keeps := w.Expires == first.Expires && w.Due == first.Due; err != nil || w.Version != uint64(i+2) || keeps != (i < 2) {
 				t.Errorf("%s: %+v, %v", value, w, err)
 			}
 		}

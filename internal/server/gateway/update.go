@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/request"
 	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/server/txn"
@@ -88,7 +89,7 @@ func (u *update) observeAll(ctx context.Context, indexes []int) (found []request
 	found = make([]request.Observation, len(u.req.Ops))
 	if len(found) == 1 {
 		u.secrets.runner.Announce(u.req)
-	} else if indexes, err = u.compareSizes(indexes, found); err != nil {
+	} else if indexes, err = u.observeChanged(ctx, indexes, found); err != nil {
 		return nil, err
 	}
 	return found, request.ObserveEach(ctx, indexes, found, func(ctx context.Context, i int) (request.Observation, error) {
@@ -97,26 +98,55 @@ func (u *update) observeAll(ctx context.Context, indexes []int) (found []request
 	})
 }
 
-// compareSizes observes the operations of a batch whose secrets have no live version of the same size, and returns the
-// indexes of the others. It asks no holder: if this node is behind, the log rejects the checks.
-func (u *update) compareSizes(indexes []int, found []request.Observation) (sameSize []int, err error) {
-	err = u.secrets.db.View(func(tx store.Txn) error {
+// observeChanged observes the operations of a batch whose values differ from the live ones, with one read for all. It
+// returns the indexes of the others, and of those that this read could not compare. It does not confirm that this node
+// is up to date: if it is behind, the log rejects the checks.
+func (u *update) observeChanged(ctx context.Context, indexes []int, found []request.Observation) (rest []int, err error) {
+	sec, p := u.secrets, u.secrets.partitions.PartitionOf(u.req.NS)
+	var wanted []wantedValue
+	size := 0
+	err = sec.db.View(func(tx store.Txn) error {
 		for _, i := range indexes {
-			live, exists, err := meta.Newest(tx, u.secrets.partitions.PartitionOf(u.req.NS), u.req.Path(i))
-			switch {
-			case err != nil:
+			live, exists, err := meta.Newest(tx, p, u.req.Path(i))
+			if err != nil {
 				return err
-			case !exists || !live.At(time.Now().UnixMicro()).Live():
-				found[i] = request.Observation{Compared: true}
-			case live.PaddedSize != shard.PaddedSize(u.req.Ops[i].Value.Len()):
-				found[i] = request.Observation{Compared: true, Live: live.PublicNumber()}
-			default:
-				sameSize = append(sameSize, i)
 			}
+			found[i] = request.Observation{Compared: true}
+			if !exists || !live.At(time.Now().UnixMicro()).Live() {
+				continue
+			}
+			found[i].Live = live.PublicNumber()
+			if live.PaddedSize != shard.PaddedSize(u.req.Ops[i].Value.Len()) {
+				continue
+			}
+			if live.PaddedSize/sec.member.Quorum.K > maxSmallShard { // It would get a read of its own anyway.
+				rest = append(rest, i)
+				continue
+			}
+			if err := (attachmentGuard{sec.shards, u.session}).authorize(tx, match{version: live}); err != nil {
+				return err
+			}
+			wanted = append(wanted, wantedValue{version: &live, dst: new(dsv.Secret), reading: new(repair.ReadResult), index: i + 1, purpose: dsv.AuditCompare})
+			size += live.PaddedSize
 		}
-		return nil
+		if u.Repeats() { // The first round has wiped its values, and its charge stays.
+			return nil
+		}
+		return u.session.Charge(memoryPerValueByte * size)
 	})
-	return sameSize, err
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
+	defer cancel()
+	_ = sec.readValues(ctx, u.session, p, wanted, nil) // A value that is missing gets a read of its own, which reports why.
+	for _, w := range wanted {
+		if i := w.index - 1; w.dst.Reveal() == nil || w.dst.Equal(u.req.Ops[i].Value) {
+			rest = append(rest, i)
+		}
+		w.dst.Wipe()
+	}
+	return rest, nil
 }
 
 // running returns the request with the transaction of one round.
@@ -181,7 +211,7 @@ func (u *update) awaitTurn(ctx context.Context) error {
 // different values. Once one update has found that out, others that meet a pending write need not lose rounds first.
 func (u *update) givesUp(index int, found request.Observation) bool {
 	contended := u.Contended(index, found)
-	likelyOvertaken := found.Pending && found.Same == nil && u.secrets.contended.has(u.req.Path(index))
+	likelyOvertaken := found.Pending && found.Same == nil && !found.Inherits && u.secrets.contended.has(u.req.Path(index))
 	if !contended && !likelyOvertaken || u.trims(index) {
 		return false
 	}
@@ -233,14 +263,11 @@ func (u *update) observe(ctx context.Context, index int) (request.Observation, e
 		return found, err
 	}
 	inherited, err := sec.shards.InheritedLimits(u.req.NS)
-	current := request.CurrentOf(got.version, inherited)
-	same, renews := u.req.Compare(index, current, got.value, u.level())
-	if err != nil || !same {
+	if err != nil {
 		return found, err
 	}
-	found.Same = &current
-	found.Renews = renews
-	if !renews && !isBatch {
+	found = u.req.Compare(index, found, request.CurrentOf(got.version, inherited), got.value, u.level())
+	if found.Same != nil && !found.Renews && !isBatch {
 		u.req.Withdraw()
 		found.Confirmed = !got.pending && u.isNewestInLog(ctx, got.version)
 	}

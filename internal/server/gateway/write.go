@@ -112,6 +112,9 @@ func (sec *Secrets) transact(ctx context.Context, s *Session, req *txn.Request) 
 		if err := req.CheckExpiries(); err != nil {
 			return nil, dsv.Position{}, err
 		}
+		if err := sec.refuseRevival(ctx, s, &req.Write); err != nil {
+			return nil, dsv.Position{}, err
+		}
 		toRun, unchanged, err := u.plan(ctx)
 		if err != nil {
 			return nil, dsv.Position{}, err

@@ -57,6 +57,18 @@ func TestAnIdenticalBatchRenewsItsVersions(t *testing.T) {
 	}
 }
 
+func TestAnExpiredValueIsNotRevivedUnasked(t *testing.T) {
+	c, p := endToEnd(t), in(fresh("safe"), "K")
+	w := must(c.Put(t.Context(), p, text("value"), &client.WriteOptions{TTL: time.Second}))
+	time.Sleep(time.Until(w.Expires.Time))
+	if _, err := c.Put(t.Context(), p, text("value"), nil); dsv.KindOf(err) != dsv.KindUnprocessable {
+		t.Errorf("without an expiry: %v", err)
+	}
+	if w, err := c.Put(t.Context(), p, text("value"), &client.WriteOptions{NoExpiry: true}); err != nil || w.Version != 2 {
+		t.Errorf("with NoExpiry: %+v, %v", w, err)
+	}
+}
+
 // Another client writes between the comparison and the prepare. The update is then repeated under its idempotency key.
 func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
 	for between, version := range map[string]uint64{"mine": 2, "theirs": 3} {

@@ -122,7 +122,11 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		} else {
 			ok = ok && !op.All && (len(op.Versions) == 0 || is(op, hide, show) && rises(op.Versions)) && (op.KnownVersion != nil) == is(op, purge)
 		}
-		ok = ok && (is(op, renew) && m.config.Level >= 9 || !is(op, renew) && op.KeepsDue == nil)
+		if is(op, renew) || op.InheritsDates != nil {
+			ok = ok && m.config.Level >= 9 && (op.InheritsDates == nil || is(op, update, put))
+		} else {
+			ok = ok && op.KeepsDue == nil && op.DropsExpiry == nil
+		}
 		if is(op, keep, renew) {
 			ok = ok && (op.RequestedKind == update || op.RequestedKind == put)
 		} else {

@@ -73,8 +73,8 @@ func (a *author) addOptions(p *metapb.Prepare) {
 			op = a.newOperation(op.Key, s)
 			p.Ops[i] = op
 		}
-		if op.Kind == keep && a.m.config.GetLevel() >= meta.RenewLevel-1 && a.odds(2) {
-			op.Kind, op.KeepsDue = renew, pick(a, nil, new(true), new(false))
+		if a.m.config.GetLevel() >= meta.RenewLevel-1 && a.odds(2) {
+			a.storeAgain(op)
 		}
 		for range 2 {
 			a.tryOption(op, s)
@@ -94,6 +94,19 @@ func (a *author) addOptions(p *metapb.Prepare) {
 	if a.m.config.GetLevel() >= meta.SyncLevel {
 		a.addLevel7(p)
 	}
+}
+
+// storeAgain turns some operations into those for a value that is current already, also where that does not fit.
+func (a *author) storeAgain(op *metapb.Op) {
+	switch {
+	case is(op, keep):
+		op.Kind = renew
+	case is(op, update, put), a.odds(40):
+		op.InheritsDates = new(!a.odds(5))
+	case !a.odds(40):
+		return
+	}
+	op.KeepsDue, op.DropsExpiry = pick(a, nil, new(true), new(false)), pick(a, nil, nil, new(true), new(false))
 }
 
 // addLevel7 gives some requests a field of level 7, also with a zero and where it does not belong.

@@ -143,6 +143,18 @@ func (s *secret) refuses(p *metapb.Prepare, op *metapb.Op, t, offset int64, leve
 	return ""
 }
 
+// datesAgain returns the expiry and the due date of the live value, if an operation stores it again at now.
+func (s *secret) datesAgain(p *metapb.Prepare, op *metapb.Op, now int64) (expires, due int64) {
+	expires, due = s.expires(), s.due()
+	if set := s.expiry(p, op, now, 0); set != 0 || op.GetDropsExpiry() {
+		expires = set
+	}
+	if given := options(op).GetDueUs(); given != 0 && (due == 0 || !op.GetKeepsDue()) {
+		due = given
+	}
+	return expires, due
+}
+
 // change does operation i of a transaction that commits.
 func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpResult {
 	op := p.Ops[i]
@@ -205,6 +217,9 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		if s.live() != 0 && m.config.Level >= 6 && (s.newest().Json || s.expires() != 0 || s.due() != 0) {
 			r.Replaced = &metapb.Replaced{Json: s.newest().Json, ExpiresUs: s.expires(), DueUs: s.due()}
 		}
+		if op.GetInheritsDates() && s.current(now) != 0 {
+			added.ExpiresUs, added.DueUs = s.datesAgain(p, op, now)
+		}
 		begin(added, "")
 		s.versions = append(s.versions, added)
 		r.Version = s.last()
@@ -219,12 +234,10 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		}
 	case is(op, renew):
 		v := s.newest()
-		if expires := s.expiry(p, op, now, 0); expires != 0 {
-			v.ExpiresUs, v.RenewedUs = expires, now
+		if s.expiry(p, op, now, 0) != 0 {
+			v.RenewedUs = now
 		}
-		if given := options(op).GetDueUs(); given != 0 && (v.DueUs == 0 || !op.GetKeepsDue()) {
-			v.DueUs = given
-		}
+		v.ExpiresUs, v.DueUs = s.datesAgain(p, op, now)
 		r.Kind, r.Unchanged, r.ExpiresUs, r.DueUs = op.RequestedKind, true, v.ExpiresUs, v.DueUs
 	case is(op, amend):
 		s.amend(op.Options, m.head.TUs, r)

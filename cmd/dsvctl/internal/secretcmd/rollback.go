@@ -82,7 +82,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 			o.Expires = time.Time{}
 			a.Note("WARNING: that version expired at %s, and the new one does not inherit that expiry", output.FormatTime(old.Expires))
 		}
-		o.Force = needsVersionToDrop(cmd.Context(), c, p, o.Expires.IsZero(), !o.JSON)
+		o.Force = needsForce(cmd.Context(), c, p, o)
 		w, err := unchangedSince(old.Position, (*client.Client).Update)(c, cmd.Context(), p, old.Value, o)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
@@ -99,6 +99,14 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 	orNamespace(a, cmd, []string{"version", "if-version", "allow-ended"}, []string{"except", "dry-run"}, flags.ofNamespace)
 	ifVersion = ifVersionFlag(cmd)
 	return cmd
+}
+
+// needsForce reports whether a write of the last version's value would keep an expiry or a JSON mark that o lacks, or be
+// refused because that version has expired.
+func needsForce(ctx context.Context, c *client.Client, p dsv.Path, o *client.WriteOptions) bool {
+	live, err := c.Head(ctx, p, nil)
+	hasOwnExpiry := !live.Expires.IsZero() && live.TTLSeconds == 0
+	return err != nil || hasOwnExpiry && o.Expires.IsZero() || live.JSON && !o.JSON
 }
 
 // refuseEnded refuses a value that must not become live again unnoticed: the new version would lack its expiry, or its

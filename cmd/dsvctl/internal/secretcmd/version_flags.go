@@ -99,6 +99,7 @@ func (v *versionOptions) register(cmd *cobra.Command) {
 func (v *versionOptions) addTo(o *client.WriteOptions) error {
 	o.TTL = v.expires.after
 	o.Expires = v.expires.at
+	o.NoExpiry = v.expires.none
 	labels, err := parseLabels(v.notes(), v.labels)
 	if !labels.IsZero() {
 		o.Metadata = &dsv.MetadataChange{Labels: labels}
@@ -110,20 +111,35 @@ func (v *versionOptions) addTo(o *client.WriteOptions) error {
 func (v *versionOptions) write(
 	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
 ) (dsv.Written, error) {
-	if v.expires.none || v.unmarks {
-		o.Force = needsVersionToDrop(ctx, c, p, v.expires.none, v.unmarks)
+	due := v.due
+	if v.unmarks {
+		if err := unmark(ctx, c, p, value, &o, &due); err != nil {
+			return dsv.Written{}, err
+		}
 	}
-	w, err := v.due.write(ctx, a, c, write, p, value, o)
+	w, err := due.write(ctx, a, c, write, p, value, o)
 	if err == nil && !w.Unchanged {
 		secretio.NoteOverrides(ctx, a, c, dsv.Reference{Reference: p.String()})
 	}
 	return w, err
 }
 
-// needsVersionToDrop reports whether the live version may have an expiry or a JSON mark that is to go. A write of the
-// same value would keep both, unless it is forced.
-func needsVersionToDrop(ctx context.Context, c *client.Client, p dsv.Path, expiry, mark bool) bool {
-	live, err := c.Head(ctx, p, nil)
-	hasOwnExpiry := !live.Expires.IsZero() && live.TTLSeconds == 0
-	return err != nil && dsv.KindOf(err) != dsv.KindNotFound || expiry && hasOwnExpiry || mark && live.JSON
+// unmark prepares a write that removes the JSON mark. If the live version has the mark and the same value, only a forced
+// write does that, so it gets the dates that the user has not given.
+func unmark(ctx context.Context, c *client.Client, p dsv.Path, value dsv.Secret, o *client.WriteOptions, due *dueDate) error {
+	live, err := c.Get(ctx, p, nil)
+	defer live.Value.Wipe()
+	if kind := dsv.KindOf(err); err != nil && kind != dsv.KindNotFound && kind != dsv.KindDenied {
+		return err
+	}
+	if o.Force = live.JSON && live.Value.Equal(value); !o.Force {
+		return nil
+	}
+	if givesExpiry := o.NoExpiry || o.TTL > 0 || !o.Expires.IsZero(); !givesExpiry && live.TTLSeconds == 0 {
+		o.Expires = live.Expires.Time
+	}
+	if !due.given {
+		due.at = live.Due
+	}
+	return nil
 }

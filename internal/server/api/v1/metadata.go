@@ -103,6 +103,7 @@ func (r *opReader) optionField(d *decoder, name string) error {
 		"force":           &r.Force,
 		"expires":         &r.Expires,
 		"ttl_seconds":     &r.TTLSeconds,
+		"no_expiry":       &r.NoExpiry,
 		"due":             &r.Due,
 	})(d, name)
 }
