@@ -59,7 +59,7 @@ or a step has stopped the command.`,
 	c.Flags().BoolVar(&o.formatBroker, "format-broker", false, "format the empty disk of each HOST's broker, unless Kafka could lose records")
 	c.Flags().BoolVar(&o.restartBrokers, "restart-brokers", false, "install the brokers' machines, and restart each broker in turn while all are in sync")
 	c.Flags().BoolVar(&o.restart, "restart", false, "restart every node, keeper and broker in turn, even if nothing has changed")
-	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "only print the plan of --package or --restart")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "print the plan of --package or --restart; only an old directory is updated")
 	packages := deploy.PackageFlag(c)
 	ssh := deploy.SSHFlag(a, c)
 	c.RunE = func(cmd *cobra.Command, list []string) error {
