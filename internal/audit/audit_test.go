@@ -92,9 +92,9 @@ func (w *world) loginsAndSecrecy(t *testing.T) {
 	must(t, w.PutAdminSetting(ctx, w.client, crypt.Must(auth.IssuerSetting(
 		dsv.Issuer{PolicyItem: dsv.PolicyItem{Name: "idp"}, Kind: "jwt", Issuer: idp.URL, Keys: string(idp.JWKS())}))))
 	must(t, w.PutAdminSetting(ctx, w.client, crypt.Must(auth.BindingSetting(dsv.Binding{PolicyItem: dsv.PolicyItem{Name: "jobs"},
-		Issuer: "idp", Role: "deploy", Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"job-7"}}, TTLSeconds: 600}))))
+		Issuer: "idp", Role: "deploy", Audiences: []string{"audited"}, Claims: map[string][]string{"sub": {"job-7"}}, TTLSeconds: 600}))))
 
-	good, bad := idp.Sign(issuer.Claims{"sub": "job-7", "aud": "dsv"}), idp.Sign(issuer.Claims{"sub": "job-7", "aud": "x\n\x1b[2J"})
+	good, bad := idp.Sign(issuer.Claims{"sub": "job-7", "aud": "audited"}), idp.Sign(issuer.Claims{"sub": "job-7", "aud": "x\n\x1b[2J"})
 	var login struct{ Token string }
 	must(t, json.Unmarshal([]byte(w.expect(t, 200, 0, "", `POST /v1/login {"jwt":"`+good+`"}`)), &login))
 	w.expect(t, 400, 1, "", `POST /v1/auth/idp/login {"role":"jobs","jwt":"`+bad+`"}`)
