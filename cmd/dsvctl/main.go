@@ -54,6 +54,7 @@ func execute() int {
 	a := &cmdutil.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
 	root := newRoot(a)
 	acceptVersionFlag(a, root, os.Args[1:])
+	refuseTwoNamespaces(root, os.Args[1:])
 	adaptToSystem(a, root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err != nil {

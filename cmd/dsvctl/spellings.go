@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -72,6 +73,44 @@ func acceptFlagAliases(flags *pflag.FlagSet) {
 type namespaceValue struct{ pflag.Value }
 
 func (v namespaceValue) Set(text string) error { return v.Value.Set(cmdutil.BareNamespace(text)) }
+
+// refuseTwoNamespaces refuses a second, different -n after the command's name, which may be meant as a further layer.
+// One before that name can be overridden like any other flag, since an alias puts it there.
+func refuseTwoNamespaces(root *cobra.Command, line []string) {
+	f := root.PersistentFlags().Lookup("namespace")
+	single := &singleNamespace{Value: f.Value}
+	f.Value = single
+
+	leading := pflag.NewFlagSet("", pflag.ContinueOnError)
+	new(cmdutil.Options).Register(leading)
+	leading.SetInterspersed(false)
+	leading.Usage = func() {}
+	_ = leading.ParseAll(line, func(given *pflag.Flag, _ string) error { // The command reports any error of its line.
+		if given.Name == f.Name {
+			single.overridable++
+		}
+		return nil
+	})
+}
+
+// singleNamespace wraps the value of -n.
+type singleNamespace struct {
+	pflag.Value
+	overridable int // how many of the next values stand before the command's name
+	given       string
+}
+
+func (v *singleNamespace) Set(text string) error {
+	switch text = cmdutil.BareNamespace(text); {
+	case v.overridable > 0:
+		v.overridable--
+	case v.given != "" && v.given != text:
+		return errors.New("it is given twice: keep one, or write -n A,B for layers")
+	default:
+		v.given = text
+	}
+	return v.Value.Set(text)
+}
 
 // acceptVersionFlag makes dsvctl --version work. A line that names a command keeps that command's own --version,
 // which takes a value and may stand before the command's name.

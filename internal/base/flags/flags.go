@@ -1,11 +1,9 @@
-// Package flags makes the flags of a program read numbers and durations with package parse, and refuse a second,
-// different value. Commands declare their flags as usual, with IntVar, DurationVar and so on.
+// Package flags makes the flags of a program read numbers and durations with package parse. Commands declare their
+// flags as usual, with IntVar, DurationVar and so on.
 package flags
 
 import (
-	"errors"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -44,9 +42,6 @@ func adoptTree(cmd *cobra.Command) {
 	}
 }
 
-// overridable are the flags whose last value counts, as after an alias. They choose no cluster, secret or file.
-var overridable = []string{"output", "timeout"}
-
 func adopt(f *pflag.Flag) {
 	if _, done := f.Value.(*value); done {
 		return
@@ -60,7 +55,7 @@ func adopt(f *pflag.Flag) {
 	if isList {
 		normalize = eachOf(normalize)
 	}
-	f.Value = &value{Value: f.Value, normalize: normalize, repeats: isList || slices.Contains(overridable, f.Name)}
+	f.Value = &value{Value: f.Value, normalize: normalize}
 	// The help omits a default only if it recognizes it as the zero value of its type.
 	if f.DefValue == "0s" || isList && f.DefValue == "[]" {
 		f.DefValue = "0"
@@ -117,9 +112,6 @@ func eachOf(normalize normalizer) normalizer {
 type value struct {
 	pflag.Value
 	normalize normalizer
-	repeats   bool // it may be given with different values
-
-	last *string
 }
 
 func (v *value) Set(text string) error {
@@ -127,9 +119,5 @@ func (v *value) Set(text string) error {
 	if err != nil {
 		return err
 	}
-	if !v.repeats && v.last != nil && *v.last != text {
-		return errors.New("the flag is given twice with different values: keep the one that you mean")
-	}
-	v.last = &text
 	return v.Value.Set(text)
 }

@@ -14,17 +14,13 @@ func TestAdopt(t *testing.T) {
 		"--version 010 --ttl 2w":          "10 336h0m0s []",
 		"--versions 08,010 --versions 11": "0 720h0m0s [8 10 11]",
 		"--version 1 --version 01":        "1 720h0m0s []",
-		"-n a -n b":                       `"-n, --namespace" flag: the flag is given twice`,
-		"--ttl 1h --ttl 2h":               "given twice with different values",
-		"--timeout 1s --timeout 2s":       "0 720h0m0s []",
+		"--ttl 1h --ttl 2h":               "0 2h0m0s []",
 		"--version -1":                    "must be a whole number of 0 or more",
 		"--ttl 30":                        "must be a duration with a unit",
 		"--help":                          "lifetime (default 30d)\n      --version uint     one\n      --versions uints   several\n      --wait duration    pause\n",
 	} {
 		var out strings.Builder
 		root := &cobra.Command{Use: "root"}
-		root.PersistentFlags().StringP("namespace", "n", "", "")
-		root.PersistentFlags().Duration("timeout", 0, "")
 		cmd := &cobra.Command{Use: "get"}
 		root.AddCommand(cmd)
 		version := cmd.Flags().Uint64("version", 0, "one")
