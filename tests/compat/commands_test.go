@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -71,6 +72,8 @@ type flag struct {
 var (
 	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z0-9-]*) `)
 	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S+)?  .*?(?: \(default (.+)\))?$`)
+	// clusterAudience matches a default that is the shared audience in every cluster that an earlier release has made.
+	clusterAudience = regexp.MustCompile(`\(default: the cluster's( audience)?\)$`)
 )
 
 // walk adds a command and all its subcommands, as the help of the programs in bin shows them.
@@ -140,6 +143,9 @@ func parseFlags(helpText string) []flag {
 	_, section, _ := strings.Cut(helpText, "\nFlags:\n")
 	var flags []flag
 	for _, match := range flagLine.FindAllStringSubmatch(section, -1) {
+		if clusterAudience.MatchString(match[0]) {
+			match[4] = dsv.SharedAudience
+		}
 		flags = append(flags, flag{name: match[2], shorthand: match[1], takesValue: match[3] != "", defaultValue: match[4]})
 	}
 	return flags

@@ -137,7 +137,7 @@ func (d *demo) store(ctx context.Context) error {
 func (d *demo) render(ctx context.Context) error {
 	bytesOut := 0
 	for ns, want := range files() {
-		got, err := d.ctl(ctx, "", "env", "render", "-n", ns, d.template(ns))
+		got, err := d.ctl(ctx, "", "env", "render", "-n", ns, "--allow", "JAVA_OPTS", d.template(ns))
 		if err != nil {
 			return err
 		}
