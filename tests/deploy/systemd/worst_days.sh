@@ -33,6 +33,7 @@ mount_disk() {
 # cut_power NAME... stops the machines at one moment, and leaves their disks unmounted.
 cut_power() {
 	local name inits=()
+	for name; do mountpoint -q "$work/$name.disk"; done # Otherwise the shutdown would hit the file system of this machine.
 	for name; do inits+=("$(init_pid "$name")"); done
 	kill -KILL "${inits[@]}"
 	for name; do xfs_io -x -c shutdown "$work/$name.disk"; done
