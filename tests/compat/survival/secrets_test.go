@@ -3,7 +3,9 @@ package survival
 import (
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +45,13 @@ var secretLines = []line{
 			c.put("CHANGED", "two")
 			c.ok(c.api().Delete(c.ctx, c.path("DELETED"), nil))
 		},
-		read:  func(r *reader) { r.get("history?since="+r.memo, "rollback?at="+r.memo) },
+		read: func(r *reader) {
+			r.get("history?since=" + r.memo)
+			plan := client.RawRequest{Method: http.MethodGet, Path: "/v1/ns/" + r.name + "/rollback?at=" + r.memo}
+			_, body, err := r.api().Raw(r.ctx, plan)
+			// A step needs this option from meta.RenewLevel on, to have the same effect as before.
+			r.note("rollback", strings.ReplaceAll(string(body), `,"force":true`, ""), err)
+		},
 		shows: []string{`"key":"CHANGED","action":"updated"`, `"key":"CHANGED","action":"restore"`, `"key":"DELETED","action":"undelete"`},
 	},
 	{
