@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -241,8 +242,8 @@ func (r *run) settle(rnd *rand.Rand, q history.Request, m gateway.Meta, operatio
 			case dsv.Committed:
 				return history.Wrote(out.Results...)
 			case dsv.Rejected:
-				isUpdate := len(q.Ops) == 1 && (q.Ops[0].Kind == dsv.OpPut || q.Ops[0].Kind == dsv.OpUpdate)
-				if isUpdate && out.Code == dsv.CodeVersionMismatch { // It may have been overtaken after its caller had left.
+				hasUpdate := slices.ContainsFunc(q.Ops, func(op dsv.Op) bool { return op.Kind == dsv.OpPut || op.Kind == dsv.OpUpdate })
+				if hasUpdate && out.Code == dsv.CodeVersionMismatch { // It may have been overtaken after its caller had left.
 					return history.Nothing
 				}
 				return history.Refused(out.Code)
