@@ -81,7 +81,7 @@ func movePods(t *testing.T, bao server, l loginSite) {
 	l.moveFrom(t, bao, dir, `export VAULT_NAMESPACE=eu
 		dsvctl role import vault: --out eu.yaml --accept read,kubernetes \
 			--keys-file k8s=keys.json --audience k8s=dsv --issuer-url k8s=`+l.issuer.URL+`
-		dsvctl access apply eu.yaml
+		dsvctl access apply eu.yaml --yes # Any namespace can be named shop-*.
 		dsvctl secret import --history --mounts -n eu vault:`)
 
 	login := l.login(t, "PUT", "k8s", "web", l.issuer.Sign(pod("shop-1", "web")), header)
