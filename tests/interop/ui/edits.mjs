@@ -17,14 +17,14 @@ test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => 
   await click(page, "Edit");
   await type(page, "Expires (optional)", "");
   await click(page, "Save");
-  await see(page, "Stored version 3");
+  await see(page, "The value is still version 2");
   assert.ok(!(await get("edits", "ini")).expires);
 
   await click(row(page, "v1"), "Roll back");
   await see(page, "which expires on");
   await inspect(page, "roll-back", false);
   await click(page.getByRole("dialog"), "Roll back");
-  await see(page, "Stored version 4");
+  await see(page, "Stored version 3");
   assert.equal(Date.parse((await get("edits", "ini")).expires), Date.parse(expires));
 });
 
@@ -149,7 +149,7 @@ test("a time is typed as for a flag, and the filter takes a selector", async (t)
   await type(page, "Due (optional)", "2 weeks");
   await inspect(page, "typed-time", false);
   await click(page, "Save");
-  await see(page, "Stored version 2");
+  await see(page, "The value is still version 1");
   assert.equal(Date.parse((await get("typed", "WEB")).expires), Date.parse("2040-01-02T03:04:05Z"));
 });
 

@@ -42,8 +42,8 @@
  *   due?: string, deleted_at?: string}} Version
  * @typedef {{versions: Version[], authors?: Record<string, string>}} History
  * @typedef {{op: string, key: string, value?: string, json?: boolean, expires?: string, if_version?: number,
- *   if_last_version?: number, due?: string, versions?: number[], ignore_missing?: boolean,
- *   metadata?: {labels?: Labels, due?: ?string}, seen?: Path & Partial<Found>}} Operation
+ *   if_last_version?: number, due?: string, versions?: number[], ignore_missing?: boolean, force?: boolean,
+ *   no_expiry?: boolean, metadata?: {labels?: Labels, due?: ?string}, seen?: Path & Partial<Found>}} Operation
  * @typedef {{version: number, unchanged?: boolean, expires?: string, due?: string,
  *   replaced?: {expires?: string, due?: string, moved?: boolean}}} Written
  *

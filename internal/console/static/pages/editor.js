@@ -96,6 +96,7 @@ export async function openEditor(name, signal, done = reload) {
         if_version: seen?.version ?? 0,
         seen,
         ...entered,
+        ...removals(secret, entered),
       });
       done();
     } catch (error) {
@@ -121,6 +122,16 @@ export async function openEditor(name, signal, done = reload) {
 /** Compares all that takes a new version to change. @param {Partial<Found>} a @param {Partial<Found>} b */
 function isSameVersion(a, b) {
   return a.value === b.value && Boolean(a.json) === Boolean(b.json) && ownExpiry(a) === b.expires;
+}
+
+/**
+ * Returns the options that remove what the person has cleared, since a write of the same value keeps all that it does not name.
+ * @param {Partial<Found>} secret @param {Partial<Found>} entered
+ */
+function removals(secret, entered) {
+  if (secret.value !== entered.value) return {};
+  if ((secret.json && !entered.json) || (secret.due && !entered.due)) return { force: true };
+  return ownExpiry(secret) && !entered.expires ? { no_expiry: true } : {};
 }
 
 /**

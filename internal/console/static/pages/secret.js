@@ -267,6 +267,7 @@ function confirmRollback(name, version, itsExpiry) {
       json,
       due,
       expires: limit ? undefined : expires,
+      force: true, // Otherwise the same value would keep the dates of the current version.
     });
     reload();
   }
