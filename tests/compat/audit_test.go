@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // watchAuditLog exports the audit logs of the old nodes. The check is that the tree's nodes have each record unchanged
@@ -64,8 +65,9 @@ func (old *oldCluster) watchAuditLog(t *testing.T) check {
 // both look alike in the log.
 func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
 	release.Require(t)
+	long.Only(t)
 	t.Parallel()
-	for _, r := range release.Supported {
+	for _, r := range release.Tested() {
 		if !r.Extended() || r.HasLevel6() {
 			continue
 		}

@@ -64,7 +64,7 @@ func TestManualNamesAcceptedBreaks(t *testing.T) {
 func compareReleases(t *testing.T, comparison string, breaks func(t *testing.T, old *release.Release) []string) {
 	release.Require(t)
 	t.Parallel()
-	for _, old := range release.Supported {
+	for _, old := range release.Tested() {
 		t.Run(old.Name, func(t *testing.T) {
 			report(t, breaks(t, old))
 		})

@@ -41,7 +41,7 @@ type oldCluster struct {
 func TestData(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	for _, r := range release.Supported {
+	for _, r := range release.Tested() {
 		for _, driver := range driversOf(r) {
 			t.Run(path.Join(r.Name, driver), func(t *testing.T) {
 				old := startOldCluster(t, r, driver)
@@ -102,7 +102,7 @@ func (old *oldCluster) newStores(t *testing.T) func(*cluster.Cluster, int) error
 func TestDevDirectory(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	for _, r := range release.Supported {
+	for _, r := range release.Tested() {
 		t.Run(r.Name, func(t *testing.T) {
 			dir := t.TempDir()
 			var flags []string

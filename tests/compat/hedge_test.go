@@ -3,7 +3,6 @@ package compat
 import (
 	"crypto/rand"
 	"fmt"
-	"slices"
 	"sync"
 	"testing"
 
@@ -18,7 +17,7 @@ import (
 func TestHedgedWrites(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	for _, r := range append(slices.Clone(release.Supported), release.Tree) {
+	for _, r := range append(release.Tested(), release.Tree) {
 		t.Run(r.Name, func(t *testing.T) {
 			c, s := startCluster(t, cluster.Options{Bin: r.Bin(t)})
 			token := c.Layout().Token()

@@ -12,11 +12,13 @@ import (
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/issuer"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // Replicas are told apart only once the level is raised, and then also those that use the old dsvctl.
 func TestReadersDuringAnUpgrade(t *testing.T) {
 	release.Require(t)
+	long.Only(t)
 	t.Parallel()
 	before := release.LatestBelow(auth.ReplicaLevel)
 	old := &oldCluster{release: before, bin: before.Bin(t)}

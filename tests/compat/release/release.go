@@ -31,6 +31,12 @@ var Supported = []*Release{
 	{Name: "0.6", Level: 8, commit: "97525e4113a1323d4c8242cdbf09bc94e106e324"},
 }
 
+// Tested returns the supported releases that a test is to build. Each build takes minutes, so the short forms have only
+// the oldest release, whose data passes every migration, and the latest, which has every kind of state.
+func Tested() []*Release {
+	return long.Choose([]*Release{Supported[0], Latest()}, slices.Clone(Supported))
+}
+
 // Latest returns the newest of the supported releases.
 func Latest() *Release {
 	return Supported[len(Supported)-1]

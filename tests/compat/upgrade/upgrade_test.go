@@ -207,7 +207,7 @@ func TestRollingUpgrade(t *testing.T) {
 	release.Require(t)
 	this := release.Tree.Bin(t)
 	after := nextLevel(t)
-	for _, old := range release.Supported {
+	for _, old := range release.Tested() {
 		t.Run(old.Name, func(t *testing.T) {
 			t.Parallel()
 			rollingUpgrade(t, old, this, after)

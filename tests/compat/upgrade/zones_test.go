@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // A cluster of a release that knows no zones names them while only two nodes are upgraded, and without a restart.
 func TestZonesBesideOldNodes(t *testing.T) {
 	release.Require(t)
+	long.Only(t)
 	this := release.Tree.Bin(t)
 	w := start(t, release.Named("0.3"))
 	w.restart(0, this)
