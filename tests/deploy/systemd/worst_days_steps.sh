@@ -230,7 +230,7 @@ end_restore() {
 	wait $restore || { cat restored && false; }
 	cat restored
 	grep -q 'The cluster is HEALTHY' restored
-	[ "$(grep -c restored.yaml restored)" = 0 ]
+	[[ $(<restored) != *restored.yaml* ]]
 	grep -q 'has left the topics' restored
 	dsvctl log prune --dir new --with /media/safe/operator-1.key --yes | grep 'deleted the topic'
 	# The command can be repeated, even when the newest backups in its places are those of the restored cluster.
