@@ -220,7 +220,7 @@ func TestStates(t *testing.T) {
 	w.says(`newest complete set is \w+ old`, "status", "--addr", w.Endpoint(0))
 	<-due
 	w.shows("backups have stopped", "backup-old:warning", dsv.Healthy, "DSVBackupOld DSVWarning")
-	w.backUp("n1", "n2", "n3", "n4")
+	w.backUp("n1", "n2", "n3", "n4", "n5") // A spare must remain when n1 forgets its own with its disk.
 	w.heals()
 
 	must(t, errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0)), os.WriteFile(file, config, 0o600), w.Node(0).Start()))
