@@ -67,7 +67,7 @@ func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
 	release.Require(t)
 	long.Only(t)
 	t.Parallel()
-	for _, r := range release.Tested() {
+	for _, r := range release.Supported {
 		if !r.Extended() || r.HasLevel6() {
 			continue
 		}
