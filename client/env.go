@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
-	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/protocol/carried"
 )
 
 // FromEnv returns a client that is configured by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/protocol/carried"
 )
 
 // maxSkipped limits the placeholder versions that ImportHistory adds to one secret, because each takes a row at every

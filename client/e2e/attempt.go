@@ -16,10 +16,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 const (
@@ -44,7 +44,7 @@ type attempt struct {
 
 // prepare sends PREPARE and the shards to the holders and learners. It returns nil once w holders have acknowledged.
 // After an error the attempt cannot take effect.
-func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun direct.BeginResponse) error {
+func (a *attempt) prepare(ctx context.Context, w *request.Write, gateway dsv.NodeID, begun e2e.BeginResponse) error {
 	if ctx.Err() != nil { // A staged write would make reads of its secrets use the log until it expires.
 		return errRetryNow
 	}
@@ -112,7 +112,7 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 				parts[1+i] = byRank[m.rank]
 			}
 		}
-		return a.t.post(direct.PathPrepare, direct.Prepare{IdempotencyKey: a.t.key}, parts...)
+		return a.t.post(e2e.PathPrepare, e2e.Prepare{IdempotencyKey: a.t.key}, parts...)
 	}), nil
 }
 
@@ -144,9 +144,9 @@ func tooFewForWrite(holders []member, got replies, w int) error {
 
 // commit sends COMMIT to one holder, and to the others if that brings no outcome. From here on, only a verdict that k
 // holders report counts. Every error is KindUnknownOutcome.
-func (a *attempt) commit(ctx context.Context) (verdict direct.Verdict, _ error) {
+func (a *attempt) commit(ctx context.Context) (verdict e2e.Verdict, _ error) {
 	s, k := a.t.s, a.cluster.Q.K
-	outcome := a.t.post(direct.PathOutcome, direct.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
+	outcome := a.t.post(e2e.PathOutcome, e2e.Outcome{Operation: a.tx.String(), Epoch: a.cluster.Epoch})
 	verdicts := func(got replies) replies { return got.where((*reply).succeeded).largestEqualSet() }
 	for backoff := minBackoff; ; backoff = min(3*backoff, maxBackoff) {
 		isRetry := backoff > minBackoff
@@ -179,5 +179,5 @@ func (a *attempt) commitMessage() message {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	acks := lists.FilterMap(a.acks, func(ack *metapb.Ack) (*metapb.Ack, bool) { return ack, ack != nil })
-	return a.t.post(direct.PathCommit, direct.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepareBody)
+	return a.t.post(e2e.PathCommit, e2e.Commit{Preimage: a.preimage[:], Acks: acks}, a.prepareBody)
 }

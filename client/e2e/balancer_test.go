@@ -10,19 +10,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 // One call reaches a member behind a balancer, without a retry and without waiting for its own address.
 func TestConnectSearchesABalancer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, own, _ := ed25519.GenerateKey(nil)
-		s := &session{tls: direct.ClientTLS(own), links: map[string]*link{}, balancers: new(balancerDetector)}
+		s := &session{tls: e2e.ClientTLS(own), links: map[string]*link{}, balancers: new(balancerDetector)}
 		var servers []*tls.Config
 		var links []*link
 		for range 4 {
 			public, key, _ := ed25519.GenerateKey(nil)
-			servers = append(servers, direct.ServerTLS(key))
+			servers = append(servers, e2e.ServerTLS(key))
 			links = append(links, s.linkTo(string(public)))
 		}
 		dials := 0

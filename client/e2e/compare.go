@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/shard"
 )
 
 // verdictOfKey returns the verdict that is stored under one of the caller's idempotency keys.
-func (s *session) verdictOfKey(ctx context.Context, ns dsv.Namespace, key string) (direct.Verdict, error) {
-	return agreed[direct.Verdict](ctx, s, ns, post(direct.PathKey, direct.Key{Namespace: ns.String(), IdempotencyKey: key}))
+func (s *session) verdictOfKey(ctx context.Context, ns dsv.Namespace, key string) (e2e.Verdict, error) {
+	return agreed[e2e.Verdict](ctx, s, ns, post(e2e.PathKey, e2e.Key{Namespace: ns.String(), IdempotencyKey: key}))
 }
 
 // keyState returns the state of one of the caller's idempotency keys.
@@ -30,7 +30,7 @@ func (s *session) keyState(ctx context.Context, ns dsv.Namespace, key string) (r
 
 // replay answers a repeated write from the verdict under its idempotency key, after comparing the values. As at a
 // gateway, a value is not compared if the caller may not read it, or if it is gone.
-func (t *transaction) replay(ctx context.Context, first direct.Verdict) error {
+func (t *transaction) replay(ctx context.Context, first e2e.Verdict) error {
 	if t.WasOvertaken(first.Status) {
 		return t.startOver(first.Tx)
 	}
@@ -62,13 +62,13 @@ func (t *transaction) replay(ctx context.Context, first direct.Verdict) error {
 
 // readStored reads a version by its meta.Version.Number.
 func (t *transaction) readStored(ctx context.Context, path dsv.Path, number uint64, from *dsv.Position) (request.ReadResult, error) {
-	queries := []direct.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
-	return t.s.fetchOne(ctx, t.NS, direct.Read{Queries: queries, MinPosition: from})
+	queries := []e2e.ReadQuery{{Key: path.Key.String(), Number: number, Shard: true}}
+	return t.s.fetchOne(ctx, t.NS, e2e.Read{Queries: queries, MinPosition: from})
 }
 
 // refuseRevival refuses a write that would store an expired value again without an expiry. As at a gateway, a value
 // that cannot be read is not compared, so that it can always be replaced.
-func (t *transaction) refuseRevival(ctx context.Context, begun direct.BeginResponse) error {
+func (t *transaction) refuseRevival(ctx context.Context, begun e2e.BeginResponse) error {
 	return t.CheckRevival(begun.Expired, func(path dsv.Path, number uint64) (dsv.Secret, error) {
 		got, _ := t.readStored(ctx, path, number, nil)
 		return got.Value, nil
@@ -86,7 +86,7 @@ func notComparedError(cause error) error {
 
 // plan returns the transaction of the next round. If the one value of the write is current already and nothing has to be
 // stored, it returns the result instead. compared reports whether it has compared any value.
-func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginResponse) (_ *request.Write, _ []dsv.Written, compared bool, err error) {
+func (t *transaction) plan(ctx context.Context, c *cluster, begun e2e.BeginResponse) (_ *request.Write, _ []dsv.Written, compared bool, err error) {
 	found := make([]request.Observation, len(t.Ops))
 	trims := make([]bool, len(t.Ops))
 	var indexes []int
@@ -119,7 +119,7 @@ func (t *transaction) plan(ctx context.Context, c *cluster, begun direct.BeginRe
 
 // compareBegunSize observes a write of one operation if the holder that has begun the attempt reports a version of
 // another size. Otherwise it returns the index of that operation, provided that the caller may read its secret.
-func (t *transaction) compareBegunSize(ctx context.Context, c *cluster, begun direct.BeginResponse, found []request.Observation) (toRead []int, _ error) {
+func (t *transaction) compareBegunSize(ctx context.Context, c *cluster, begun e2e.BeginResponse, found []request.Observation) (toRead []int, _ error) {
 	indexes := t.Comparable(c.Level)
 	switch {
 	case t.distrustsBegin, begun.Trims && c.Level < meta.UpdateCheckLevel: // Below that level, no check would show an outdated version.
@@ -140,8 +140,8 @@ func (t *transaction) observeChanged(ctx context.Context, c *cluster, found []re
 	if err != nil || len(indexes) == 0 {
 		return nil, err
 	}
-	queries := lists.Map(indexes, func(i int) direct.ReadQuery { return direct.ReadQuery{Key: t.Ops[i].Key.String()} })
-	got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: queries, Current: true})
+	queries := lists.Map(indexes, func(i int) e2e.ReadQuery { return e2e.ReadQuery{Key: t.Ops[i].Key.String()} })
+	got, err := t.s.fetch(ctx, t.NS, e2e.Read{Queries: queries, Current: true})
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +203,7 @@ func (t *transaction) compareValue(ctx context.Context, c *cluster, index int, t
 // observe reads an operation's secret strictly, and compares its value.
 func (t *transaction) observe(ctx context.Context, c *cluster, index int) (request.Observation, error) {
 	op := t.Ops[index]
-	got, err := t.s.fetch(ctx, t.NS, direct.Read{Queries: []direct.ReadQuery{{Key: op.Key.String(), Shard: true}}, Current: true})
+	got, err := t.s.fetch(ctx, t.NS, e2e.Read{Queries: []e2e.ReadQuery{{Key: op.Key.String(), Shard: true}}, Current: true})
 	defer request.Wipe(got.results)
 	if err != nil && (len(got.items) != 1 || !isLost(err, c.Q)) {
 		return request.Observation{}, err

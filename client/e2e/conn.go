@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 const (
@@ -48,7 +48,7 @@ func (s *session) dial(ctx context.Context, address string) (*conn, error) {
 		raw.Close()
 		return nil, fmt.Errorf("TLS with %s: %w", address, err)
 	}
-	c.key = string(direct.PeerKey(new(c.tls.ConnectionState())))
+	c.key = string(e2e.PeerKey(new(c.tls.ConnectionState())))
 	c.limited.R = c.tls
 	c.in = bufio.NewReader(&c.limited)
 	c.out = bufio.NewWriter(c.tls)

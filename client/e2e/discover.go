@@ -13,9 +13,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 var errNotPinned = errors.New("it has no cluster configuration with this fingerprint")
@@ -30,7 +30,7 @@ type configDiscovery struct {
 // run queries the endpoints, and then the pinned members unless k of them have already confirmed a CONFIG.
 func (v *configDiscovery) run(ctx context.Context) (meta.Config, error) {
 	s := v.s
-	configRequest := message{target: direct.PathConfig}
+	configRequest := message{target: e2e.PathConfig}
 	endpoints := lists.Map(s.cfg.Endpoints, endpointAt)
 	got := s.gather(ctx, round{
 		members: endpoints,
@@ -73,7 +73,7 @@ func endpointAt(text string) member {
 // addReply counts the newest reply as a vote, and reports whether the active CONFIG is known.
 func (v *configDiscovery) addReply(got replies) bool {
 	r := got[len(got)-1]
-	var reported direct.Cluster
+	var reported e2e.Cluster
 	if !r.decode(&reported) {
 		return false
 	}

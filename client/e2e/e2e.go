@@ -19,7 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // New is [client.New] for a configuration that may have a Fingerprint.

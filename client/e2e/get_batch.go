@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 const (
@@ -30,7 +30,7 @@ type getBatcher struct {
 
 // getBatch is the gets that share one request. The first get to join sends it.
 type getBatch struct {
-	queries []direct.ReadQuery
+	queries []e2e.ReadQuery
 	started bool
 
 	ended   chan struct{}
@@ -38,8 +38,8 @@ type getBatch struct {
 }
 
 // get makes a strict read of one secret, in a batch with concurrent gets if possible.
-func (s *session) get(ctx context.Context, ns dsv.Namespace, query direct.ReadQuery) (request.ReadResult, error) {
-	alone := direct.Read{Queries: []direct.ReadQuery{query}, Labels: true}
+func (s *session) get(ctx context.Context, ns dsv.Namespace, query e2e.ReadQuery) (request.ReadResult, error) {
+	alone := e2e.Read{Queries: []e2e.ReadQuery{query}, Labels: true}
 	g, index, before := s.batcher.join(ns, query)
 	if g == nil {
 		return s.fetchOne(ctx, ns, alone)
@@ -69,7 +69,7 @@ func (s *session) runBatch(ctx context.Context, ns dsv.Namespace, g *getBatch) {
 	defer s.batcher.end(ns, g)
 	ctx, cancel := context.WithTimeout(ctx, batchSuspendTime)
 	defer cancel()
-	got, err := s.fetch(ctx, ns, direct.Read{Queries: g.queries, Labels: true})
+	got, err := s.fetch(ctx, ns, e2e.Read{Queries: g.queries, Labels: true})
 	if err == nil {
 		g.results = got.results
 	}
@@ -88,7 +88,7 @@ func (g *getBatch) discard(index int) {
 
 // join adds a query to a batch, and returns the batch and the query's index in it. The batch is nil while batching is
 // suspended. before is the batch that a new one waits for, or nil.
-func (gs *getBatcher) join(ns dsv.Namespace, query direct.ReadQuery) (g *getBatch, index int, before *getBatch) {
+func (gs *getBatcher) join(ns dsv.Namespace, query e2e.ReadQuery) (g *getBatch, index int, before *getBatch) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	if time.Now().Before(gs.suspendedUntil) {
@@ -98,7 +98,7 @@ func (gs *getBatcher) join(ns dsv.Namespace, query direct.ReadQuery) (g *getBatc
 		gs.newest = map[dsv.Namespace]*getBatch{}
 	}
 	g = gs.newest[ns]
-	if g == nil || g.started || len(g.queries) == direct.MaxGets {
+	if g == nil || g.started || len(g.queries) == e2e.MaxGets {
 		before, g = g, &getBatch{ended: make(chan struct{})}
 		gs.newest[ns] = g
 	}

@@ -12,11 +12,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 // extraEndorsementWait is how long a login waits for more endorsements than k.
@@ -36,7 +36,7 @@ func (s *session) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, cli
 	l := &login{
 		s:         s.successor(fresh.Key()),
 		id:        rand.Text(),
-		request:   direct.Login{Issuer: r.Issuer, Binding: r.Binding, UnsignedJWT: string(t.Unsigned)},
+		request:   e2e.Login{Issuer: r.Issuer, Binding: r.Binding, UnsignedJWT: string(t.Unsigned)},
 		jwt:       t,
 		signature: signature,
 		passKey:   fresh.Public(),
@@ -59,7 +59,7 @@ func (s *session) Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, cli
 type login struct {
 	s         *session // connects with the key of the pass
 	id        string   // of all its requests
-	request   direct.Login
+	request   e2e.Login
 	jwt       *jwt.Token
 	signature dsv.Secret
 	passKey   [ed25519.PublicKeySize]byte
@@ -67,7 +67,7 @@ type login struct {
 
 	// Each step sets one of these.
 	issuerKey *jwt.Key
-	terms     direct.LoginTerms
+	terms     e2e.LoginTerms
 	chain     *auth.Chain
 }
 
@@ -83,13 +83,13 @@ func (l *login) try(ctx context.Context, c *cluster) error {
 	return l.collectEndorsements(ctx, c)
 }
 
-func (l *login) post(path string, q direct.Login) message {
-	return message{target: path, body: direct.Encode(q), id: l.id, newRoute: true}
+func (l *login) post(path string, q e2e.Login) message {
+	return message{target: path, body: e2e.Encode(q), id: l.id, newRoute: true}
 }
 
 // withProof returns the request with a proof that the client has the JWT's signature. The proof is valid only for
 // boundTo.
-func (l *login) withProof(c *cluster, boundTo []byte) direct.Login {
+func (l *login) withProof(c *cluster, boundTo []byte) e2e.Login {
 	q := l.request
 	q.Key = l.issuerKey.Fingerprint[:]
 	q.Proof = l.issuerKey.Prove(l.jwt, l.signature, jwt.Context{Cluster: c.ClusterID, Pass: boundTo})
@@ -99,7 +99,7 @@ func (l *login) withProof(c *cluster, boundTo []byte) direct.Login {
 // findKey finds an issuer key that k members name and that verifies the JWT. The signature is never checked against any
 // other key, since a lying member could choose one that leaks information about the signature.
 func (l *login) findKey(ctx context.Context, c *cluster) error {
-	m := l.post(direct.PathLoginKeys, l.request)
+	m := l.post(e2e.PathLoginKeys, l.request)
 	members := c.ranked(c.Members)
 	votes := map[string]int{}
 	got := l.s.gather(ctx, round{
@@ -153,14 +153,14 @@ func (l *login) countKeys(r *reply, votes map[string]int, k int) {
 }
 
 func (l *login) agreeOnTerms(ctx context.Context, c *cluster) error {
-	m := l.post(direct.PathLoginTerms, l.withProof(c, l.passKey[:]))
+	m := l.post(e2e.PathLoginTerms, l.withProof(c, l.passKey[:]))
 	p := &poll{s: l.s, quorumRequest: quorumRequest{message: m}, rounds: l.polls, grace: extraWait}
 	l.polls++
 	a, err := p.round(ctx, c)
 	if err != nil {
 		return err
 	}
-	l.terms = direct.LoginTerms{}
+	l.terms = e2e.LoginTerms{}
 	return a.decode(&l.terms)
 }
 
@@ -175,7 +175,7 @@ func (l *login) collectEndorsements(ctx context.Context, c *cluster) error {
 	q := l.withProof(c, pass.Bytes())
 	q.Issuer = l.terms.Login.Issuer
 	q.Pass = pass.Bytes()
-	m := l.post(direct.PathLoginEndorse, q)
+	m := l.post(e2e.PathLoginEndorse, q)
 	members := c.ranked(c.Members)
 	var endorsements []auth.Endorsement
 	got := l.s.gather(ctx, round{

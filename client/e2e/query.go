@@ -14,10 +14,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 func (s *session) Query(ctx context.Context, target string, header http.Header) (http.Header, []byte, error) {
@@ -34,7 +34,7 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 		m.header.Set("X-DSV-Namespace", "-")
 	}
 	switch route {
-	case direct.PathSettings:
+	case e2e.PathSettings:
 		return s.settingScope(ctx)
 	case "/v1/ns/watch":
 		return s.watchTree(ctx, m, u.Query().Get("below"))
@@ -59,7 +59,7 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 func routeOf(u *url.URL) (route string, ns dsv.Namespace, err error) {
 	segments := strings.Split(u.EscapedPath(), "/")
 	matches := func(want, have string) bool { return want == have || strings.HasPrefix(want, "{") }
-	for _, route := range append(direct.NativeRoutes(), direct.PathSettings) {
+	for _, route := range append(e2e.NativeRoutes(), e2e.PathSettings) {
 		pattern := strings.Split(route, "/")
 		if !slices.EqualFunc(pattern, segments, matches) {
 			continue
@@ -104,7 +104,7 @@ func (s *session) rights(ctx context.Context, paths []dsv.Path) ([]auth.Verb, er
 	if len(paths) == 0 {
 		return nil, nil
 	}
-	verbs, err := agreed[[]auth.Verb](ctx, s, dsv.Namespace{}, post(direct.PathRights, lists.Map(paths, direct.NameOf)))
+	verbs, err := agreed[[]auth.Verb](ctx, s, dsv.Namespace{}, post(e2e.PathRights, lists.Map(paths, e2e.NameOf)))
 	if err == nil && len(verbs) != len(paths) {
 		return nil, errAgreedMalformed
 	}

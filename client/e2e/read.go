@@ -9,14 +9,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/shard"
 )
 
 func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
-	q := direct.Read{
-		Queries:     []direct.ReadQuery{queryOf(request.ReadQuery{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
+	q := e2e.Read{
+		Queries:     []e2e.ReadQuery{queryOf(request.ReadQuery{Key: p.Key, Version: o.Version, At: o.At, Value: value})},
 		Consistency: o.Consistency,
 		Labels:      value,
 	}
@@ -36,7 +36,7 @@ func (s *session) Read(ctx context.Context, p dsv.Path, o dsv.ReadOptions, value
 	return result.Found, nil
 }
 
-func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read) (request.ReadResult, error) {
+func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q e2e.Read) (request.ReadResult, error) {
 	got, err := s.fetch(ctx, ns, q)
 	if err != nil {
 		return request.ReadResult{}, err
@@ -46,12 +46,12 @@ func (s *session) fetchOne(ctx context.Context, ns dsv.Namespace, q direct.Read)
 
 // read serves queries about a namespace from one snapshot. The caller wipes the values.
 func (s *session) read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
-	got, err := s.fetch(ctx, ns, direct.Read{Queries: lists.Map(queries, queryOf), Consistency: consistency})
+	got, err := s.fetch(ctx, ns, e2e.Read{Queries: lists.Map(queries, queryOf), Consistency: consistency})
 	return got.results, err
 }
 
-func queryOf(q request.ReadQuery) direct.ReadQuery {
-	out := direct.ReadQuery{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
+func queryOf(q request.ReadQuery) e2e.ReadQuery {
+	out := e2e.ReadQuery{Key: q.Key.String(), Version: q.Version, Shard: q.Value}
 	if !q.At.IsZero() {
 		out.AtMicros = new(q.At.UnixMicro())
 	}
@@ -62,23 +62,23 @@ func queryOf(q request.ReadQuery) direct.ReadQuery {
 type readState struct {
 	id      string // of the request
 	ns      dsv.Namespace
-	queries []direct.ReadQuery
+	queries []e2e.ReadQuery
 
-	items     []direct.Item
+	items     []e2e.Item
 	results   []request.ReadResult
 	pending   bool // a write may have been hidden, or may still be decided
 	mayRemove bool // a staged write that is pending may do more than add a version
 	err       error
 }
 
-func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q direct.Read) (readState, error) {
+func (s *session) fetch(ctx context.Context, ns dsv.Namespace, q e2e.Read) (readState, error) {
 	q.Namespace = ns.String()
-	m := post(direct.PathRead, q)
+	m := post(e2e.PathRead, q)
 	r := readState{id: m.id, ns: ns, queries: q.Queries}
 	req := quorumRequest{message: m, ns: ns, complete: r.complete}
-	if slices.ContainsFunc(q.Queries, func(each direct.ReadQuery) bool { return each.Version > 0 }) {
+	if slices.ContainsFunc(q.Queries, func(each e2e.ReadQuery) bool { return each.Version > 0 }) {
 		q.SkipPuts = true
-		req.skipPutsBody = func() []byte { return direct.Encode(q) }
+		req.skipPutsBody = func() []byte { return e2e.Encode(q) }
 	}
 	_, err := s.agree(ctx, req)
 	if s.cfg.Lagging != nil && len(r.results) > 0 && r.results[0].Lag > 0 {
@@ -150,8 +150,8 @@ func (r *readState) combine(a agreement, index int) (dsv.Secret, error) {
 func (r *readState) mergeProgress(a agreement) {
 	r.pending = a.belowQuorum
 	for _, reply := range a.equal {
-		var progress direct.Progress
-		if len(reply.parts) < 2 || direct.Decode(reply.parts[1], &progress) != nil {
+		var progress e2e.Progress
+		if len(reply.parts) < 2 || e2e.Decode(reply.parts[1], &progress) != nil {
 			continue
 		}
 		r.pending = r.pending || progress.Pending

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 // message is a request to one member.
@@ -23,14 +23,14 @@ type message struct {
 	header    http.Header // may be nil
 	body      []byte      // nil for a GET
 	id        string      // the same at all members, which repeat it in a refusal
-	minOffset int64       // see direct.HeaderMinOffset
+	minOffset int64       // see e2e.HeaderMinOffset
 
 	sameOffset bool // answers are equal only if their snapshots have one offset
 	newRoute   bool // members of an earlier release lack the route, and return 404 without naming their CONFIG
 }
 
 func post(path string, request any, parts ...[]byte) message {
-	return message{target: path, body: direct.Encode(request, parts...), id: rand.Text()}
+	return message{target: path, body: e2e.Encode(request, parts...), id: rand.Text()}
 }
 
 // reply is the result of sending a message to one member.
@@ -70,14 +70,14 @@ func (s *session) sendVia(ctx context.Context, transport http.RoundTripper, to m
 	}
 	maps.Copy(req.Header, m.header)
 	req.Header["User-Agent"] = []string{cmp.Or(s.cfg.UserAgent, "dsv-client")}
-	if m.target != direct.PathConfig {
+	if m.target != e2e.PathConfig {
 		req.Header["X-Request-Id"] = []string{m.id}
 	}
-	if m.target != direct.PathConfig && !strings.HasPrefix(m.target, direct.PathLogin) {
-		req.Header[direct.HeaderCaller] = []string{s.name}
+	if m.target != e2e.PathConfig && !strings.HasPrefix(m.target, e2e.PathLogin) {
+		req.Header[e2e.HeaderCaller] = []string{s.name}
 	}
 	if m.minOffset > 0 {
-		req.Header[direct.HeaderMinOffset] = []string{strconv.FormatInt(m.minOffset, 10)}
+		req.Header[e2e.HeaderMinOffset] = []string{strconv.FormatInt(m.minOffset, 10)}
 	}
 	if s.transport.Wrap != nil {
 		transport = s.transport.Wrap(to.name, transport)
@@ -100,11 +100,11 @@ func (r *reply) read(resp *http.Response, inParts bool) error {
 	if r.status >= http.StatusInternalServerError || r.status == http.StatusTooManyRequests {
 		return r.refusal()
 	}
-	if r.applied, err = strconv.ParseInt(cmp.Or(r.header.Get(direct.HeaderApplied), "-1"), 10, 64); err != nil {
+	if r.applied, err = strconv.ParseInt(cmp.Or(r.header.Get(e2e.HeaderApplied), "-1"), 10, 64); err != nil {
 		return errMalformed
 	}
 	if r.status == http.StatusOK && inParts {
-		if r.parts, err = direct.Split(body); err != nil {
+		if r.parts, err = e2e.Split(body); err != nil {
 			return errMalformed
 		}
 	}
@@ -121,7 +121,7 @@ func (r *reply) refusal() error {
 		return nil
 	}
 	var p dsv.Problem
-	if direct.Decode(r.parts[0], &p) != nil {
+	if e2e.Decode(r.parts[0], &p) != nil {
 		return errMalformed
 	}
 	return p.AsError(r.status)
@@ -130,7 +130,7 @@ func (r *reply) refusal() error {
 // requireConfig turns an answer into a failure unless it was given under the client's CONFIG.
 func (r *reply) requireConfig(c *cluster) *reply {
 	lacksRoute := r.newRoute && r.status == http.StatusNotFound
-	if r.answered() && !lacksRoute && r.header.Get(direct.HeaderConfig) != c.id {
+	if r.answered() && !lacksRoute && r.header.Get(e2e.HeaderConfig) != c.id {
 		r.failure = errOtherConfig
 	}
 	return r
@@ -139,7 +139,7 @@ func (r *reply) requireConfig(c *cluster) *reply {
 // decode decodes a successful answer of one member, which no other has confirmed, and reports whether that worked. A
 // malformed answer becomes a failure.
 func (r *reply) decode(message any) bool {
-	if r.succeeded() && direct.Decode(r.parts[0], message) != nil {
+	if r.succeeded() && e2e.Decode(r.parts[0], message) != nil {
 		r.failure = errMalformed
 	}
 	return r.succeeded()
@@ -149,7 +149,7 @@ func (r *reply) equals(other *reply) bool {
 	if r.sameOffset && r.applied != other.applied {
 		return false
 	}
-	sameHolders := r.header.Get(direct.HeaderHoldersChanged) == other.header.Get(direct.HeaderHoldersChanged)
+	sameHolders := r.header.Get(e2e.HeaderHoldersChanged) == other.header.Get(e2e.HeaderHoldersChanged)
 	sameKind := r.status == other.status && r.fromSnapshot() == other.fromSnapshot()
 	return r.answered() && other.answered() && sameHolders && sameKind && bytes.Equal(r.parts[0], other.parts[0])
 }

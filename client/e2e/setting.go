@@ -10,9 +10,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 // PutSetting succeeds once all but k-1 members, and at least k, have applied a setting. One of those is honest, so the
@@ -22,10 +22,10 @@ func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv
 		return done, client.ErrNeedsGateway
 	}
 	body, _ := json.Marshal(setting) // Plain fields always encode.
-	m := message{target: direct.PathSettings, header: http.Header{"Content-Type": {"application/json"}}, body: body, id: rand.Text()}
+	m := message{target: e2e.PathSettings, header: http.Header{"Content-Type": {"application/json"}}, body: body, id: rand.Text()}
 	sent := false
 	err := s.retry(ctx, func(c *cluster) error {
-		if c.Level < direct.SettingsLevel {
+		if c.Level < e2e.SettingsLevel {
 			return client.ErrNeedsGateway
 		}
 		sent = true

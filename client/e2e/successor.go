@@ -7,9 +7,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 func (s *session) As(token dsv.Secret) (client.Holders, error) {
@@ -26,7 +26,7 @@ func (s *session) As(token dsv.Secret) (client.Holders, error) {
 // CONFIG, and so the lowest epoch that the client accepts.
 func (s *session) successor(key ed25519.PrivateKey) *session {
 	next := s.transport.newSession(s.cfg)
-	next.tls = direct.ClientTLS(key)
+	next.tls = e2e.ClientTLS(key)
 	next.balancers = s.balancers
 	next.avgLatency.Store(s.avgLatency.Load())
 	if active := s.active.Load(); active != nil { // Once active is set, pinned no longer changes.

@@ -11,11 +11,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // signer returns the token's signer for the cluster.
@@ -24,7 +24,7 @@ func (s *session) signer(c *cluster) *auth.Signer {
 }
 
 func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
-	terms, err := agreed[direct.ChildTerms](ctx, s, dsv.Namespace{}, post(direct.PathChild, direct.Child{Roles: r.Roles, Verbs: r.Verbs}))
+	terms, err := agreed[e2e.ChildTerms](ctx, s, dsv.Namespace{}, post(e2e.PathChild, e2e.Child{Roles: r.Roles, Verbs: r.Verbs}))
 	if err != nil {
 		return dsv.Login{}, err
 	}
@@ -44,7 +44,7 @@ func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Logi
 
 func (s *session) LookupChild(ctx context.Context, ref dsv.TokenRef) (id dsv.Identity, err error) {
 	err = s.withTokenSession(ref, func(as *session, accessor string) (err error) {
-		id, err = agreed[dsv.Identity](ctx, as, dsv.Namespace{}, post(direct.PathLookup, direct.Token{Accessor: accessor}))
+		id, err = agreed[dsv.Identity](ctx, as, dsv.Namespace{}, post(e2e.PathLookup, e2e.Token{Accessor: accessor}))
 		return err
 	})
 	return id, err
@@ -102,12 +102,12 @@ func (s *session) revoke(ctx context.Context, accessor string) error {
 		return r.succeeded() || stored && r.answered() && r.status == http.StatusUnauthorized
 	}
 	err := s.retry(ctx, func(c *cluster) error {
-		note := direct.Token{Accessor: accessor}
+		note := e2e.Token{Accessor: accessor}
 		signer := s.signer(c)
 		if chain, err := signer.ChainOf(accessor); err == nil { // Otherwise the members report what is wrong.
 			note.Revocation = signer.Revocation(chain)
 		}
-		m := post(direct.PathRevoke, note)
+		m := post(e2e.PathRevoke, note)
 		members := c.ranked(c.Members)
 		need := len(members) - (c.Q.K - 1)
 		got := s.gather(ctx, round{

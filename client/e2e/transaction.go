@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // transaction is one write of the caller, across all its attempts. tests/faults/model/e2e_write.pml is its model.
@@ -27,7 +27,7 @@ type transaction struct {
 
 	// A successful run sets these. A write that is skipped as unchanged has no verdict.
 	written []dsv.Written
-	verdict direct.Verdict
+	verdict e2e.Verdict
 }
 
 func (t *transaction) run(ctx context.Context) error {
@@ -65,16 +65,16 @@ func (s *session) withGone(ctx context.Context, path dsv.Path, notFound error) e
 }
 
 func (t *transaction) post(path string, request any, parts ...[]byte) message {
-	return message{target: path, body: direct.Encode(request, parts...), id: t.RequestID}
+	return message{target: path, body: e2e.Encode(request, parts...), id: t.RequestID}
 }
 
 // begin gets the inputs of PREPARE from the first holder that answers, and returns that holder. The attempt names it as
 // its gateway, although the client sends all messages itself.
-func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun direct.BeginResponse, _ error) {
-	m := t.post(direct.PathBegin, direct.Begin{
-		Key: direct.Key{Namespace: t.NS.String(), IdempotencyKey: t.key},
-		Ops: lists.Map(t.Ops, func(op request.Op) direct.Op {
-			return direct.Op{Kind: op.Kind, Key: op.Key.String(), Versions: op.Versions}
+func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun e2e.BeginResponse, _ error) {
+	m := t.post(e2e.PathBegin, e2e.Begin{
+		Key: e2e.Key{Namespace: t.NS.String(), IdempotencyKey: t.key},
+		Ops: lists.Map(t.Ops, func(op request.Op) e2e.Op {
+			return e2e.Op{Kind: op.Kind, Key: op.Key.String(), Versions: op.Versions}
 		}),
 	})
 	holders := slices.DeleteFunc(c.holders(t.NS), func(m member) bool { return slices.Contains(t.suspects, m.name) })
@@ -83,7 +83,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 		initial: 1,
 		send:    func(_ int, to member) *reply { return t.s.send(ctx, to, m).requireConfig(c) },
 		done: func(got replies) bool {
-			begun = direct.BeginResponse{}
+			begun = e2e.BeginResponse{}
 			return got[len(got)-1].decode(&begun) || got.refusal(c.Q.K) != nil || got.showOtherConfig(c)
 		},
 	})
@@ -94,7 +94,7 @@ func (t *transaction) begin(ctx context.Context, c *cluster) (from member, begun
 }
 
 // try writes once, unless the write repeats an earlier one or would change nothing.
-func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, begun direct.BeginResponse) error {
+func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, begun e2e.BeginResponse) error {
 	if err := t.checkProtected(ctx, c); err != nil {
 		return err
 	}
@@ -165,7 +165,7 @@ func (t *transaction) checkProtected(ctx context.Context, c *cluster) error {
 }
 
 // applyVerdict ends an attempt with the verdict that k holders have reported.
-func (t *transaction) applyVerdict(ctx context.Context, v direct.Verdict) error {
+func (t *transaction) applyVerdict(ctx context.Context, v e2e.Verdict) error {
 	st := v.Status
 	ours := st.Caller == t.Caller && st.Namespace == t.NS.String()
 	switch {
@@ -181,14 +181,14 @@ func (t *transaction) applyVerdict(ctx context.Context, v direct.Verdict) error 
 	case st.Code == dsv.CodeIdempotencyReuse, len(t.Checks) > 0:
 		return request.ErrIdempotencyKeyReused
 	}
-	first, err := agreed[direct.Verdict](ctx, t.s, dsv.Namespace{}, t.post(direct.PathOutcome, direct.Outcome{Operation: st.DuplicateOf.String()}))
+	first, err := agreed[e2e.Verdict](ctx, t.s, dsv.Namespace{}, t.post(e2e.PathOutcome, e2e.Outcome{Operation: st.DuplicateOf.String()}))
 	if err != nil {
 		return notComparedError(err)
 	}
 	return t.replay(ctx, first)
 }
 
-func (t *transaction) succeed(v direct.Verdict) error {
+func (t *transaction) succeed(v e2e.Verdict) error {
 	if len(v.Status.Results) != len(t.Ops) {
 		return errAgreedMalformed
 	}

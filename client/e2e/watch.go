@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 const (
@@ -119,14 +119,14 @@ func (h *watchResponse) read(body []byte) bool {
 // joinChanges returns each secret that any member has named, with the description that most of them have given.
 func joinChanges(all []watchResponse) []dsv.Name {
 	joined := []dsv.Name{}
-	indexes := map[direct.Name]int{}
+	indexes := map[e2e.Name]int{}
 	votes := map[dsv.Name]int{}
 	for _, h := range all {
 		for change := range lists.Set(h.Changes) {
 			votes[change]++
 		}
 		for _, change := range h.Changes {
-			name := direct.Name{Namespace: change.Namespace, Key: change.Key}
+			name := e2e.Name{Namespace: change.Namespace, Key: change.Key}
 			if i, known := indexes[name]; !known {
 				indexes[name] = len(joined)
 				joined = append(joined, change)

@@ -8,11 +8,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // metaOf returns the request.Meta of a write. It generates no idempotency key, since the client retries only when it
@@ -50,8 +50,8 @@ func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m requ
 		return dsv.Written{}, err
 	}
 	if options := t.Ops[0].Options; options.GetMovedTo() != nil {
-		move := direct.Move{From: direct.NameOf(t.Path(0)), Options: options}
-		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(direct.PathCopy, move)); err != nil {
+		move := e2e.Move{From: e2e.NameOf(t.Path(0)), Options: options}
+		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(e2e.PathCopy, move)); err != nil {
 			return dsv.Written{}, err
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/dev"
 )
 
 var (

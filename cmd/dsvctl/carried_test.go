@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/carried"
+	"github.com/dsvault/dsv/internal/protocol/carried"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

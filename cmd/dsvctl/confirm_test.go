@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/exit"
 )
 
 // atNodes runs a command with an admin token at some nodes. Each is a function that returns the status and the body of

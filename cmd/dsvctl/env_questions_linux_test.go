@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )

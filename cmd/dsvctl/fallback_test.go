@@ -13,8 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/cli/resolve"
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/ctl/resolve"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // cuttableRelay points DSV_ADDR at a relay to the first node, which drops all traffic while the file "cut" exists.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/complete"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/cli/output"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
 // helpWidth is the width of a help that goes to a pipe or a file.

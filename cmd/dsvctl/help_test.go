@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/exit"
 )
 
 func TestEveryCommandHasASectionInTheHelp(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/pty"

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/pty"
 )

@@ -20,9 +20,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/exit"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 )
 
 // commandAliases has the other spellings of each noun and verb. They work in every group, and no help shows them.

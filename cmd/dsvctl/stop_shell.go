@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 )
 
 // stopShell makes the output of a command that has failed to write for a shell fail too, since eval ignores the exit code

@@ -5,7 +5,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/cmd/dsvctl/internal/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 )
 
 // adaptToSystem changes nothing, since every command works on Unix.

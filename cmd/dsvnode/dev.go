@@ -13,9 +13,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/contexts"
-	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/ctl/contexts"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/node"
 )
 
 // devPort is the first of the block of ports that `dev` takes on loopback.

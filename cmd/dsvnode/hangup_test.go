@@ -16,9 +16,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/tests/kit/patched"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/node"
 )
 
 func keeperCommand(h hangups) *cobra.Command {

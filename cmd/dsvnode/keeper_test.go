@@ -22,7 +22,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

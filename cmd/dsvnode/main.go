@@ -2,7 +2,7 @@
 // embedded broker, or all of them in one process for development.
 //
 // This package only parses flags and loads the configuration. `dsvnode serve` goes on in node.Serve, and the comment of
-// package internal/server/node shows the way of a request.
+// package internal/node shows the way of a request.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/flags"
 	"github.com/dsvault/dsv/internal/base/textfile"
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/keeper"
 )
 
 // Exit codes.

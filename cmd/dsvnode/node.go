@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/store/drivers"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/tests/kit/patched"
 	"github.com/dsvault/dsv/tests/kit/workload"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/base/version"
-	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/node"
 )
 
 func versionCommand() *cobra.Command {

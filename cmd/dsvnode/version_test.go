@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/server/node"
+	"github.com/dsvault/dsv/internal/node"
 )
 
 // The command and the flag both name the version of DSV, and the Badger of this very build.

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/base/limit"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/auth"
 )
 
 // Caller is who has acted. The zero Caller is an unauthenticated client.

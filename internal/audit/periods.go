@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/auth"
 )
 
 func TestRecordsInAScope(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 const (

@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 

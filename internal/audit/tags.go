@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 // tags are short hashes of a record's fields. The index is sealed, so they need no key of their own. Their layout is

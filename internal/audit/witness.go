@@ -18,8 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/proof"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 const (

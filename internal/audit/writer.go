@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 // diskTimeout is how long a request waits for the disk, or for another request that writes to it.

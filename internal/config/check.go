@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/keys/keeper"
 )
 
 const (

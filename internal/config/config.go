@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // Config is the configuration of a node. Its YAML form is the file that `dsvctl init` writes and Load reads.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // acceptDeprecated checks the settings of release 0.1 that the decoded text has, and adds a warning for each.

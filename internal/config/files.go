@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/custodian"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/custodian"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // checkOnDisk checks the files that c names. A key that has a fault already gets no second one.

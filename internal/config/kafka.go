@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // Files returns the fields of k that name files for `dsvctl init` to copy: CA, Cert, Key and PasswordFile.

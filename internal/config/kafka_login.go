@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/awscreds"
 	"github.com/dsvault/dsv/internal/base/bearer"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // OAuthConfig says where the tokens for OAUTHBEARER come from: from TokenURL, or from TokenFile.

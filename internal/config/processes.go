@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // etcFiles is where a process looks for its identity by default.

@@ -101,7 +101,7 @@ func visitKeys(v reflect.Value, path string, visit func(path string, owner refle
 // fieldComments returns the comment of each struct field on one line, by "Type.Field".
 func fieldComments(t *testing.T) map[string]string {
 	out := map[string]string{}
-	for _, file := range []string{"config.go", "kafka_login.go", "traces.go", "store.go", "audit.go", "console.go", "../identity/identity.go", "../../requests.go", "../../dsv.go"} {
+	for _, file := range []string{"config.go", "kafka_login.go", "traces.go", "store.go", "audit.go", "console.go", "../keys/identity/identity.go", "../../requests.go", "../../dsv.go"} {
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)

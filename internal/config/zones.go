@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/keys/keeper"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // maxZoneEntries leaves room for a successor of each member and keeper.

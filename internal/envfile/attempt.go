@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // attempt is one pass over a file, from its reads to its write. The keys of its maps are reference IDs.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // Request is a .env file, and what to do with it.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 const (

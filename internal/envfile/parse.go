@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // These are the limits of a file.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // read looks up every secret that the file refers to or would replace. A secret that the caller may not read

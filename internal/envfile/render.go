@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // render fills the template with the values, if the request asks for that and all values are known.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // Secrets is one caller's access to a cluster: in a gateway, or from an end-to-end client.

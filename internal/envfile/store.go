@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/carried"
-	"github.com/dsvault/dsv/internal/dotenv"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/carried"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // maxDerivedKeys bounds the rejected attempts under one idempotency key, across all requests.

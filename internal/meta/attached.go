@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/attachment"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/internal/store"
 )
 

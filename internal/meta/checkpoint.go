@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 

@@ -10,7 +10,7 @@ import (
 	"hash"
 	"io"
 
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 // Reader reads a backup once, and finds any damage or forgery when it reaches the end. It needs no key.

@@ -16,10 +16,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/placement"
-	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/protocol/placement"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Backup is what a node needs for its backups, beside its store.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/peer"
+	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

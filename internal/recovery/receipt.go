@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // receipt is the frame with which a client confirms that it has stored a backup. Earlier versions send none, and

@@ -9,11 +9,11 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Report describes what a node has applied. It names a partition by its index in Starts; see PartitionAt. ReadToEnd,

@@ -8,9 +8,9 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Source is what a node answers the recovery protocol from, once its store is open.

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 )

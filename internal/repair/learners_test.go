@@ -9,8 +9,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

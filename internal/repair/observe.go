@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // ReadResult is what a read has learned about the shards of one version. The repairer keeps neither field.

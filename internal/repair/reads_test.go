@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/envfile"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/server/gatewayenv"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/gatewayenv"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -81,8 +81,8 @@ func readEndToEnd(c *core.Cluster) reader {
 		if err != nil {
 			return err
 		}
-		questions := lists.Map(keys, func(key string) direct.ReadQuery { return direct.ReadQuery{Key: key, Version: version, Shard: true} })
-		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, direct.Read{Namespace: app.String(), Queries: questions})
+		questions := lists.Map(keys, func(key string) e2e.ReadQuery { return e2e.ReadQuery{Key: key, Version: version, Shard: true} })
+		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, e2e.Read{Namespace: app.String(), Queries: questions})
 		return err
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/peer"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Config configures a Repairer.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/repair"
-	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

@@ -8,8 +8,8 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // These limits apply to the requests that one node sends to one holder.

@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // maxListed is how many unreadable versions of a partition are remembered by name.

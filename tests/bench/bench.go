@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/bench/barelog"
 	"github.com/dsvault/dsv/tests/bench/usage"

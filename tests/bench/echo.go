@@ -7,7 +7,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // echo serves the bare HTTPS echo: the answer is as long as a read's.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/server/api"
+	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/core"
 )

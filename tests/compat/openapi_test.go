@@ -88,7 +88,7 @@ func readOpenAPI(t *testing.T, r *release.Release) object {
 	t.Helper()
 	var text []byte
 	var err error
-	for _, folder := range []string{"internal/server/api/v1", "internal/api/v1", "internal/api"} { // Releases differ in it.
+	for _, folder := range []string{"internal/node/api/v1", "internal/server/api/v1", "internal/api/v1", "internal/api"} { // Releases differ in it.
 		text, err = os.ReadFile(filepath.Join(r.Source(t), folder, "openapi.json"))
 		if !os.IsNotExist(err) {
 			break

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/issuer"

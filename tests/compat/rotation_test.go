@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/attachment"
-	"github.com/dsvault/dsv/internal/cli/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 

@@ -32,7 +32,7 @@ func invalid(method, path, body, field string, headers ...string) bad {
 }
 
 // badFields is a fault in each field of each call: the whole table of a single
-// node is in internal/server/api.
+// node is in internal/node/api.
 func badFields() (out []bad) {
 	add := func(b ...bad) { out = append(out, b...) }
 	tooDeep := strings.Repeat("a%2F", dsv.MaxDepth) + "a"

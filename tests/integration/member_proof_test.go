@@ -17,9 +17,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -73,8 +73,8 @@ func (w *world) standIn(t *testing.T, member ed25519.PrivateKey) *atomic.Bool {
 		t.Fatal(err)
 	}
 	conf := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if slices.Contains(hello.SupportedProtos, direct.Protocol) {
-			return direct.ServerTLS(member), nil
+		if slices.Contains(hello.SupportedProtos, e2e.Protocol) {
+			return e2e.ServerTLS(member), nil
 		}
 		return &tls.Config{Certificates: []tls.Certificate{certificate}}, nil
 	}}
@@ -83,13 +83,13 @@ func (w *world) standIn(t *testing.T, member ed25519.PrivateKey) *atomic.Bool {
 		t.Fatal(err)
 	}
 	n2 := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: strings.TrimPrefix(w.Endpoint(1), "https://")})
-	n2.Transport = &http.Transport{TLSClientConfig: direct.ClientTLS(member), DisableKeepAlives: true}
+	n2.Transport = &http.Transport{TLSClientConfig: e2e.ClientTLS(member), DisableKeepAlives: true}
 	gotToken := new(atomic.Bool)
 	server := &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
 			gotToken.Store(true)
 		}
-		if r.URL.Path == direct.PathConfig {
+		if r.URL.Path == e2e.PathConfig {
 			n2.ServeHTTP(out, r)
 			return
 		}

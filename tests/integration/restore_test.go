@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

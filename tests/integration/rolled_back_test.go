@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/divergence"
+	"github.com/dsvault/dsv/internal/protocol/divergence"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

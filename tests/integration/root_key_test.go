@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // TestTokens: a token does what it names and nothing else, on every node; it

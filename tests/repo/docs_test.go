@@ -274,7 +274,7 @@ func TestDocumentedSteps(t *testing.T) {
 	}
 	for _, m := range named {
 		var files []string
-		for _, parent := range []string{"internal", "internal/server", "client"} {
+		for _, parent := range []string{"internal", "internal/*", "client"} {
 			found, _ := filepath.Glob(programs.InRoot(parent, m[1], "*.go"))
 			files = append(files, found...)
 		}

@@ -22,8 +22,8 @@ type rule struct {
 
 // The product has three wings. Every other package under internal/ is the shared core.
 var (
-	serverWing   = []string{"internal/server", "internal/repair"}
-	cliWing      = []string{"internal/cli"}
+	serverWing   = []string{"internal/node", "internal/repair"}
+	cliWing      = []string{"internal/ctl"}
 	operatorWing = []string{"internal/operator"}
 	wings        = slices.Concat(serverWing, cliWing, operatorWing)
 )
@@ -46,14 +46,14 @@ var rules = []rule{
 	{
 		why:  "a program that imports the client links little else",
 		from: []string{"client"}, except: []string{"client/e2e"},
-		only: []string{".", "client$", "internal/base", "internal/carried"},
+		only: []string{".", "client$", "internal/base", "internal/protocol/carried"},
 	},
 	{
 		why:  "the end-to-end client links the protocol, and no other part of a node",
 		from: []string{"client/e2e"},
 		only: []string{
-			".", "client$", "internal/base", "internal/attachment", "internal/auth", "internal/direct", "internal/envfile", "internal/jwt",
-			"internal/meta", "internal/request", "internal/shard",
+			".", "client$", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e", "internal/envfile", "internal/access/jwt",
+			"internal/meta", "internal/protocol/request", "internal/shard",
 		},
 	},
 	{
@@ -72,36 +72,36 @@ var rules = []rule{
 	},
 	{
 		why:  "only the cluster of dsvnode dev sets itself up",
-		from: serverWing, except: []string{"internal/server/dev"}, never: slices.Concat(operatorWing, []string{"client"}),
+		from: serverWing, except: []string{"internal/dev"}, never: slices.Concat(operatorWing, []string{"client"}),
 	},
 	{
 		why:  "a handler that could reach a shard or a key would be a way around the check of access",
-		from: []string{"internal/server/api"},
+		from: []string{"internal/node/api"},
 		never: []string{
-			"internal/commitlog", "internal/keeper", "internal/meta", "internal/shard", "internal/store",
-			"internal/server/gossip", "internal/server/peer", "internal/server/replica", "internal/server/txn",
+			"internal/commitlog", "internal/keys/keeper", "internal/meta", "internal/shard", "internal/store",
+			"internal/node/gossip", "internal/node/peer", "internal/node/replica", "internal/node/txn",
 		},
 	},
 	{
 		why:  "only the package that assembles a node handles its root key, its gossip and the kind of its store",
-		from: serverWing, except: []string{"internal/server/node"},
-		never: []string{"internal/keeper", "internal/server/gossip", "internal/store/badger", "internal/store/sealed"},
+		from: serverWing, except: []string{"internal/node"},
+		never: []string{"internal/keys/keeper", "internal/node/gossip", "internal/store/badger", "internal/store/sealed"},
 	},
 	{
 		why:  "repair sees no request and no policy, and writes no log record",
-		from: []string{"internal/repair"}, never: []string{"internal/auth", "internal/request", "internal/server/txn"},
+		from: []string{"internal/repair"}, never: []string{"internal/access/auth", "internal/protocol/request", "internal/node/txn"},
 	},
 	{
 		why:   "access decisions, keepers and the audit log work without the store and the log",
-		from:  []string{"internal/auth", "internal/jwt", "internal/keeper", "internal/audit"},
+		from:  []string{"internal/access/auth", "internal/access/jwt", "internal/keys/keeper", "internal/audit"},
 		never: []string{"internal/store", "internal/commitlog"},
 	},
 	{
 		why:  "the state machines are deterministic; their own lint_test.go checks which names they use",
-		from: []string{"internal/meta", "internal/control"},
+		from: []string{"internal/meta", "internal/access/control"},
 		only: []string{
-			".", "internal/base", "internal/attachment", "internal/auth", "internal/commitlog", "internal/control",
-			"internal/meta", "internal/proof", "internal/store$",
+			".", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/commitlog", "internal/access/control",
+			"internal/meta", "internal/protocol/proof", "internal/store$",
 		},
 	},
 	{
@@ -113,28 +113,28 @@ var rules = []rule{
 // owners names the only packages that may import a heavy or sensitive library. Tests may import any.
 // The longest path that matches an import decides.
 var owners = map[string][]string{
-	"filippo.io/bigmod":                            {"internal/jwt"},
-	"filippo.io/nistec":                            {"internal/jwt"},
-	"github.com/agnivade/levenshtein":              {"cmd/dsvctl/internal/lookup"},
+	"filippo.io/bigmod":                            {"internal/access/jwt"},
+	"filippo.io/nistec":                            {"internal/access/jwt"},
+	"github.com/agnivade/levenshtein":              {"internal/ctl/lookup"},
 	"github.com/dgraph-io/badger":                  {"internal/store/badger"},
-	"github.com/go-chi/chi":                        {"internal/server/api"},
-	"github.com/go-sql-driver/mysql":               {"internal/store/mysql", "internal/cli/rotate/mysql"},
-	"github.com/gomodule/redigo":                   {"internal/cli/rotate/redis"},
+	"github.com/go-chi/chi":                        {"internal/node/api"},
+	"github.com/go-sql-driver/mysql":               {"internal/store/mysql", "internal/ctl/rotate/mysql"},
+	"github.com/gomodule/redigo":                   {"internal/ctl/rotate/redis"},
 	"github.com/google/renameio":                   {"internal/base/disk"},
-	"github.com/hashicorp/hcl":                     {"internal/cli/vaultpolicy"},
-	"github.com/hashicorp/memberlist":              {"internal/server/gossip"},
+	"github.com/hashicorp/hcl":                     {"internal/ctl/vaultpolicy"},
+	"github.com/hashicorp/memberlist":              {"internal/node/gossip"},
 	"github.com/hashicorp/vault":                   nil, // Except for shamir, this module is under the BUSL.
 	"github.com/hashicorp/vault/shamir":            {"internal/shard"},
 	"github.com/jackc/pgx":                         {"internal/store/postgres"},
-	"github.com/jackc/pgx/v5/pgconn":               {"internal/store/postgres", "internal/cli/rotate/postgres"},
+	"github.com/jackc/pgx/v5/pgconn":               {"internal/store/postgres", "internal/ctl/rotate/postgres"},
 	"github.com/klauspost/reedsolomon":             {"internal/shard"},
 	"github.com/minio/minio-go":                    {"internal/operator/backup"},
 	"github.com/minio/minio-go/v7/pkg/credentials": {"internal/operator/backup", "internal/base/awscreds"},
 	"github.com/twmb/franz-go":                     {"internal/commitlog"},
 	"github.com/ulikunitz/xz":                      {"internal/operator/deb"},
 	"go.etcd.io/etcd":                              {"internal/store/etcd"},
-	"go.opentelemetry.io/otel/exporters":           {"internal/server/tracing/otlp"},
-	"go.opentelemetry.io/otel/sdk":                 {"internal/server/tracing/otlp"},
+	"go.opentelemetry.io/otel/exporters":           {"internal/node/tracing/otlp"},
+	"go.opentelemetry.io/otel/sdk":                 {"internal/node/tracing/otlp"},
 	"modernc.org/sqlite":                           {"internal/store/sqlite"},
 }
 
@@ -176,17 +176,17 @@ func TestLayersCanFail(t *testing.T) {
 		{"client", "internal/meta"},
 		{"client/spiffe", "client/e2e"},
 		{"client/e2e", "internal/commitlog"},
-		{"internal/new", "internal/server/replica"},
-		{"cmd/dsvctl/internal/new", "deploy/new", "internal/server/replica"},
+		{"internal/new", "internal/node/replica"},
+		{"internal/ctl/new", "deploy/new", "internal/node/replica"},
 		{"internal/operator/new", "internal/repair"},
-		{"cmd/dsvnode", "internal/operator/setup", "internal/cli/output"},
-		{"internal/server/new", "internal/operator/setup"},
-		{"internal/server/api/v1", "internal/meta/metapb"},
-		{"internal/server/peer", "internal/keeper"},
-		{"internal/repair", "internal/auth"},
-		{"internal/auth", "internal/store"},
+		{"cmd/dsvnode", "internal/operator/setup", "internal/ctl/output"},
+		{"internal/node/new", "internal/operator/setup"},
+		{"internal/node/api/v1", "internal/meta/metapb"},
+		{"internal/node/peer", "internal/keys/keeper"},
+		{"internal/repair", "internal/access/auth"},
+		{"internal/access/auth", "internal/store"},
 		{"internal/meta", "internal/store/badger"},
-		{"internal/server/node", "tests/kit/cluster"},
+		{"internal/node", "tests/kit/cluster"},
 		{"internal/store/sealed", "internal/store/storetest"},
 	} {
 		g := graph{}
@@ -217,11 +217,11 @@ func TestOwnersCanFail(t *testing.T) {
 		want         int
 	}{
 		{"internal/shard", "github.com/hashicorp/vault/shamir", 0},
-		{"internal/keeper", "github.com/hashicorp/vault/shamir", 1},
+		{"internal/keys/keeper", "github.com/hashicorp/vault/shamir", 1},
 		{"internal/shard", "github.com/hashicorp/vault/helper", 1},
-		{"internal/server/api/v1", "github.com/go-chi/chi/v5", 1},
-		{"internal/cli/rotate/postgres", "github.com/jackc/pgx/v5/pgconn", 0},
-		{"internal/cli/rotate/postgres", "github.com/jackc/pgx/v5", 1},
+		{"internal/node/api/v1", "github.com/go-chi/chi/v5", 1},
+		{"internal/ctl/rotate/postgres", "github.com/jackc/pgx/v5/pgconn", 0},
+		{"internal/ctl/rotate/postgres", "github.com/jackc/pgx/v5", 1},
 		{"tests/demo", "github.com/twmb/franz-go/pkg/kgo", 0},
 	} {
 		if got := ownerViolations(graph{c.pkg: {c.library}}); len(got) != c.want {

@@ -29,7 +29,7 @@ func TestReleaseNumbersAgree(t *testing.T) {
 	places := []place{
 		{"deploy/helm/dsv/Chart.yaml", `^version: (.*)`, version.Release},
 		{"deploy/helm/dsv/Chart.yaml", `^appVersion: "(.*)"`, version.Release},
-		{"internal/server/api/v1/openapi.json", `"info": \{[^}]*"version": "(.*)"`, version.Release},
+		{"internal/node/api/v1/openapi.json", `"info": \{[^}]*"version": "(.*)"`, version.Release},
 		{"CHANGELOG.md", `^## (\S+)`, series},
 		{"docs/README.md", `^# DSV (\S+)`, series},
 	}

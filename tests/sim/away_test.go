@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/long"

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -14,12 +14,12 @@ import (
 	"strconv"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/inspect"
 	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/tests/kit/core"

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

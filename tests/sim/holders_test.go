@@ -14,13 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

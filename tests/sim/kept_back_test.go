@@ -18,10 +18,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

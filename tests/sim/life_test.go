@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/server/gossip"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/node/gossip"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 // rumourHost is where the enemy sends gossip from.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/history"
 )
 

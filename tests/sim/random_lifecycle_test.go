@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/attachment"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
 // lifecyclePath is the one secret of a lifecycle. No other client uses it, so it is not in the history.

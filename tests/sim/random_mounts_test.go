@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 // mountClient enables a nested mount, writes into it, raises its version and disables it, each at a random node.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 // syncClient continues and amends a copy at random nodes, until a write of its own ends that. Each round has a new one.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

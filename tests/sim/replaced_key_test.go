@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
-	"github.com/dsvault/dsv/internal/server/gateway"
 )
 
 // lifecycleStates has, for each key, the writes that bring a secret into one of the states of level 4.

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 

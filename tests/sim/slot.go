@@ -20,10 +20,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/server/node"
-	"github.com/dsvault/dsv/internal/server/replica"
 	"github.com/dsvault/dsv/tests/kit/memnet"
 	"github.com/dsvault/dsv/tests/kit/overlay/exact"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"

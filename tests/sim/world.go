@@ -23,14 +23,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/health"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/memnet"
 )

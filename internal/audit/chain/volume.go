@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
 // Volume is a flat directory. It is safe for concurrent use.

@@ -17,11 +17,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/audit/query"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 

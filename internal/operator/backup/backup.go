@@ -21,7 +21,7 @@ import (
 	"unicode"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/recovery"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

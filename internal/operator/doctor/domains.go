@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // EvaluateDomains returns a result for each failure domain, or one for the error of finding them.

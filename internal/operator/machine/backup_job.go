@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/deploy/systemd"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/custodian"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/custodian"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/recovery"
 )

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 )
 

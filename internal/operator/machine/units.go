@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv/deploy/systemd"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 )
 

@@ -24,7 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

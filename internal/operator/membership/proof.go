@@ -14,10 +14,10 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 const (
@@ -99,21 +99,21 @@ func AskConfigs(ctx context.Context, address string) (key []byte, configs [][]by
 
 // queryPeer returns the key that the peer at an address has proved, and what it tells anybody. The key may come with an
 // error.
-func queryPeer(ctx context.Context, address string) (key []byte, cluster direct.Cluster, _ error) {
+func queryPeer(ctx context.Context, address string) (key []byte, cluster e2e.Cluster, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+direct.PathConfig, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+e2e.PathConfig, nil)
 	if err != nil {
 		return nil, cluster, err
 	}
 	nobody := ed25519.NewKeyFromSeed(identity.NewKey().Reveal())
-	transport := &http.Transport{TLSClientConfig: direct.ClientTLS(nobody), DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
+	transport := &http.Transport{TLSClientConfig: e2e.ClientTLS(nobody), DisableKeepAlives: true, Proxy: http.ProxyFromEnvironment}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, cluster, err
 	}
 	defer resp.Body.Close()
-	key = direct.PeerKey(resp.TLS)
+	key = e2e.PeerKey(resp.TLS)
 	if resp.StatusCode != http.StatusOK {
 		return key, cluster, fmt.Errorf("it answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	}
@@ -121,9 +121,9 @@ func queryPeer(ctx context.Context, address string) (key []byte, cluster direct.
 	if err != nil {
 		return key, cluster, err
 	}
-	parts, err := direct.Split(body)
+	parts, err := e2e.Split(body)
 	if err == nil {
-		err = direct.Decode(parts[0], &cluster)
+		err = e2e.Decode(parts[0], &cluster)
 	}
 	return key, cluster, err
 }

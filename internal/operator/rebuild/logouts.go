@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 

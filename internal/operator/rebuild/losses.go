@@ -9,13 +9,13 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // maxLosses is how many changes are named of one snapshot, since a node can invent any number.

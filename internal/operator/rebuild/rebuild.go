@@ -8,14 +8,14 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Options has the operator's choices for a rebuild of the log.

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // reported is a node, and what it has reported last. Any node may lie.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // candidate is a snapshot of a partition that some nodes have. If one witness is honest, the snapshot has nothing that

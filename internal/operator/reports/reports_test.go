@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/setup"

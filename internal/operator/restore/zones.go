@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // restoreZones gives a topology without zones those of the backups. Of one with zones, it tells where they differ.

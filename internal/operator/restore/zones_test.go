@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

@@ -3,7 +3,7 @@ package setup
 import (
 	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/failure"
 )
 

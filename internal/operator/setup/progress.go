@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/failure"
 	"github.com/dsvault/dsv/internal/operator/logio"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/bundle"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // checkSeparation refuses a new cluster in which one machine, share or bucket opens the vault or ends all backups.

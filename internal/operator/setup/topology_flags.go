@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // ParseNodes reads the value of `dsvctl init --nodes`: ID=HOST or ID=HOST:PORT, separated by commas. PORT is that

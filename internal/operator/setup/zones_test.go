@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
-	"github.com/dsvault/dsv/internal/placement"
+	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 func TestLayoutsInTheManual(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/tests/kit/servers"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/drivers"

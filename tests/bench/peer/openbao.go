@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/dev"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 

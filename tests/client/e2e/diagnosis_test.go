@@ -13,8 +13,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/cli/fallback"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/ctl/fallback"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 func TestErrorsNameTheRequestOfTheAuditLog(t *testing.T) {
@@ -38,7 +38,7 @@ func TestOverloadedHoldersAreAnOutage(t *testing.T) {
 	problem := must(json.Marshal(dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "busy").Problem("")))
 	c := pinned(t, client.Config{Once: true}, e2e.Transport{Wrap: func(_ dsv.NodeID, next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			if r.URL.Path == direct.PathConfig {
+			if r.URL.Path == protocol.PathConfig {
 				return next.RoundTrip(r)
 			}
 			return &http.Response{StatusCode: http.StatusTooManyRequests, Body: io.NopCloser(bytes.NewReader(problem))}, nil

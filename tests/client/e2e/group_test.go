@@ -13,13 +13,13 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 func TestConcurrentGetsShareRequestsAndNotTheirFates(t *testing.T) {
 	var requests atomic.Int64
 	c := pinned(t, client.Config{}, before(func(_ dsv.NodeID, r *http.Request) error {
-		if r.URL.Path == direct.PathRead {
+		if r.URL.Path == protocol.PathRead {
 			requests.Add(1)
 		}
 		return nil
@@ -39,7 +39,7 @@ func TestConcurrentGetsShareRequestsAndNotTheirFates(t *testing.T) {
 			t.Errorf("%s: got %+v", key, got)
 		}
 	}
-	paths := slices.Repeat([]dsv.Path{in(ns, "A"), in(ns, "B"), in(ns, "MISSING")}, direct.MaxGets)
+	paths := slices.Repeat([]dsv.Path{in(ns, "A"), in(ns, "B"), in(ns, "MISSING")}, protocol.MaxGets)
 	lists.Parallel(paths, get)
 	if alone := int64(3 * len(paths)); requests.Load() >= alone {
 		t.Errorf("%d requests, and %d would do without sharing", requests.Load(), alone)

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // started is the cluster that all tests share. The prefix "safe" is protected, and so are its rotation records.

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/direct"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
@@ -76,7 +76,7 @@ func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
 		must(other.Put(t.Context(), p, text("old"), nil))
 		overtake := sync.OnceFunc(func() { must(other.Put(t.Context(), p, text(between), nil)) })
 		c := pinned(t, client.Config{}, before(func(_ dsv.NodeID, r *http.Request) error {
-			if r.URL.Path == direct.PathPrepare {
+			if r.URL.Path == protocol.PathPrepare {
 				overtake()
 			}
 			return nil
@@ -92,7 +92,7 @@ func TestAnOvertakenUpdateTakesEffectOnce(t *testing.T) {
 }
 
 func TestALostValueCanBeOverwritten(t *testing.T) {
-	c := pinned(t, client.Config{}, altering(direct.PathRead, func(parts [][]byte) { clear(parts[2:]) }))
+	c := pinned(t, client.Config{}, altering(protocol.PathRead, func(parts [][]byte) { clear(parts[2:]) }))
 	p := in(fresh("safe"), "K")
 	limit := dsv.MetadataChange{LimitsChange: dsv.LimitsChange{MaxVersions: new(int64(2))}}
 	must(c.Put(t.Context(), p, text("value"), nil))
@@ -110,9 +110,9 @@ func altering(path string, change func(parts [][]byte)) e2e.Transport {
 			if err != nil || r.URL.Path != path || resp.StatusCode != http.StatusOK {
 				return resp, err
 			}
-			parts := must(direct.Split(must(io.ReadAll(resp.Body))))
+			parts := must(protocol.Split(must(io.ReadAll(resp.Body))))
 			change(parts)
-			resp.Body = io.NopCloser(bytes.NewReader(direct.Join(parts...)))
+			resp.Body = io.NopCloser(bytes.NewReader(protocol.Join(parts...)))
 			return resp, nil
 		})
 	}}

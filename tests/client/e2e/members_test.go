@@ -14,9 +14,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
 func TestOneEndpointIsEnoughAndConnectionsAreKept(t *testing.T) {
@@ -38,7 +38,7 @@ func TestOneEndpointIsEnoughAndConnectionsAreKept(t *testing.T) {
 
 // At each step in turn, the first member that is asked hangs until the test ends.
 func TestAMemberThatHangsStallsNoCall(t *testing.T) {
-	for _, step := range []string{direct.PathBegin, direct.PathPrepare, direct.PathCommit, direct.PathOutcome, direct.PathRead, "/secrets", "/watch"} {
+	for _, step := range []string{protocol.PathBegin, protocol.PathPrepare, protocol.PathCommit, protocol.PathOutcome, protocol.PathRead, "/secrets", "/watch"} {
 		var hanging atomic.Value
 		c := pinned(t, client.Config{}, before(func(member dsv.NodeID, r *http.Request) error {
 			if strings.HasSuffix(r.URL.Path, step) {
@@ -85,7 +85,7 @@ func TestALostCommitLeavesTheOutcomeUnknown(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	c := pinned(t, client.Config{}, before(func(_ dsv.NodeID, r *http.Request) error {
-		if r.URL.Path == direct.PathCommit {
+		if r.URL.Path == protocol.PathCommit {
 			cancel()
 		}
 		return ctx.Err()
@@ -99,7 +99,7 @@ func TestALostCommitLeavesTheOutcomeUnknown(t *testing.T) {
 
 func TestNothingFallsBackToAGateway(t *testing.T) {
 	c := pinned(t, client.Config{}, before(func(_ dsv.NodeID, r *http.Request) error {
-		if r.URL.Path != direct.PathConfig && r.URL.Path != direct.PathBegin {
+		if r.URL.Path != protocol.PathConfig && r.URL.Path != protocol.PathBegin {
 			t.Errorf("%s was sent", r.URL.Path)
 		}
 		return nil

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/attachment"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
 // rotated stores a secret and its rotation record, which lies under a root.

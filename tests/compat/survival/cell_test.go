@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // cell is the state of one line, as it was written before one event. Its methods end the test at an error.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/cli/transfer"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/ctl/transfer"
 	"github.com/dsvault/dsv/internal/meta"
 )
 

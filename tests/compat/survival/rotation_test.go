@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/attachment"
-	"github.com/dsvault/dsv/internal/cli/rotate"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
 var rotationLines = []line{{

@@ -4,7 +4,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // useEndToEnd protects a prefix with the dsvctl in the folder bin, and uses it with this tree's client.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/server/node"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 

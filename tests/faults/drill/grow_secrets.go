@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/cli/migrate"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 )
 
 // churn creates and changes secrets until stop is closed. It leaves no request under way.

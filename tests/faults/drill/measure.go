@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/tests/kit/ledger"
 )
 

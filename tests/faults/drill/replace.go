@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // replace: three of five machines get empty disks, one after the other, each as soon as

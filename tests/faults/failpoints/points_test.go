@@ -55,7 +55,7 @@ func TestEveryHookIsInTheProduct(t *testing.T) {
 
 func TestWritePathsExist(t *testing.T) {
 	for _, path := range fail.WritePaths {
-		if _, err := os.Stat(programs.InRoot("internal/server", path)); err != nil {
+		if _, err := os.Stat(programs.InRoot("internal/node", path)); err != nil {
 			t.Error(err)
 		}
 	}

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/custodian"
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/custodian"
+	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/faults/failpoints/fail"
 )

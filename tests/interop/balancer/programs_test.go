@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/need"
 	"github.com/dsvault/dsv/tests/kit/programs"

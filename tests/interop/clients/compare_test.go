@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // party is a server with the values of the $VARIABLES in a list of calls.

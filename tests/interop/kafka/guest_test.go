@@ -28,10 +28,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/node"
 	"github.com/dsvault/dsv/tests/kit/kafka"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/cli/oidc"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/ctl/oidc"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/tests/kit/servers"
 )
 

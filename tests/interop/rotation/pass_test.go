@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/cli/rotate"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 )
 
 // accounts is a target in memory, with a conditional change.

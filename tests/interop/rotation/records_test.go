@@ -9,9 +9,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/attachment"
-	"github.com/dsvault/dsv/internal/cli/rotate"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
+	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
 func TestARollbackPublishesNoEndedPassword(t *testing.T) {

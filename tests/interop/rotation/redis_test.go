@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/cli/rotate"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -3,7 +3,7 @@ package rotation
 import (
 	"testing"
 
-	"github.com/dsvault/dsv/internal/cli/rotate"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

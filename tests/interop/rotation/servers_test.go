@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/tests/kit/programs"
 	"github.com/dsvault/dsv/tests/kit/servers"
 )

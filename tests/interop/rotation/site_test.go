@@ -22,8 +22,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/cli/rotate/target"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 

@@ -10,7 +10,7 @@ function load(name) {
 }
 
 // dotenv_test.go, beside these cases, runs them against dsvctl and explains their fields.
-const DOTENV_CASES = new URL("../../../internal/cli/transfer/testdata/dotenv.json", import.meta.url);
+const DOTENV_CASES = new URL("../../../internal/ctl/transfer/testdata/dotenv.json", import.meta.url);
 
 test(".env files are read as dsvctl reads them, or refused", async () => {
   const { parseDotenv } = await load("dotenv");

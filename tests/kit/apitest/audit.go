@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/readers"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 // This gateway's audit log is empty and complete. Its queries are checked and authorized like real ones.

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/history"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/protocol/history"
 )
 
 func (c *Gateway) NamespaceHistory(_ context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.HistoryOptions) (dsv.NamespaceHistory, error) {

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 // Labels, limits and expiry are rules of the log, so their tests serve a real gateway of package core.

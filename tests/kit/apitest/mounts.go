@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 func (c *Gateway) AppliedMount(dsv.Namespace) (dsv.Mount, error) { return dsv.Mount{}, nil }

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
 // ListPolicy returns an empty policy. Roles, issuers and bindings are tested on real nodes.

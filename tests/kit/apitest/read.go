@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
-	"github.com/dsvault/dsv/internal/request"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 func (c *Gateway) Get(_ context.Context, _ *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/api"
-	v1 "github.com/dsvault/dsv/internal/server/api/v1"
+	"github.com/dsvault/dsv/internal/node/api"
+	v1 "github.com/dsvault/dsv/internal/node/api/v1"
 )
 
 // Node is a served API.

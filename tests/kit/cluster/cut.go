@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 

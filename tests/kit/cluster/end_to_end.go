@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // EndToEnd returns the configuration of a client with the newest fingerprint, and a new end-to-end token that has

@@ -10,7 +10,7 @@ import (
 	"io"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 // OperatorRequest is the request that an operator's command has sent to somebody who impersonates a node.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 )
 
 // Trust creates an issuer, and a role and a binding of its name, through which a subject gets all rights for ttl.

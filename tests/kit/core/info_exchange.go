@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
 // ExchangeInfo makes each node request the Info of all others once a second, as a real node does, for some seconds.

@@ -7,11 +7,11 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/server/health"
-	"github.com/dsvault/dsv/internal/server/replica"
-	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Follows is a recovery.Host that says whether it follows its log, and could follow any other log.

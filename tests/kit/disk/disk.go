@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 )
 
-// OpenShard opens a row with a shard, as internal/server/replica seals it, with the key that follows from
+// OpenShard opens a row with a shard, as internal/node/replica seals it, with the key that follows from
 // the node's root key. path has namespace and key, with a zero byte behind each; n is how many
 // shards there are.
 func OpenShard(key dsv.Secret, node dsv.NodeID, path []byte, set dsv.ShareSet, n int, row []byte) (shard.Shard, []byte, error) {

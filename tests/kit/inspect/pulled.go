@@ -1,6 +1,6 @@
 package inspect
 
-import "github.com/dsvault/dsv/internal/wire"
+import "github.com/dsvault/dsv/internal/protocol/wire"
 
 // EditPulled returns the answer to a pull in which edit has changed each record. It panics on a malformed answer.
 func EditPulled(answer []byte, edit func(*wire.LogRecord)) []byte {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // companion starts a server with the certificate and the password of s. It ends with the test.

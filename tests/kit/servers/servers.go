@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/store/driver"
 	"github.com/dsvault/dsv/internal/store/drivers"
 	"github.com/dsvault/dsv/tests/kit/cluster"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // Each server is set up as docs/install/stores.md says, with no more rights for its user.

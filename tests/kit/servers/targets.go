@@ -14,7 +14,7 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/dsvault/dsv/internal/server/dev"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // Targets are the servers whose passwords rotate, by their keys in a rotation file.

@@ -12,12 +12,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/inspect"
 )
 
@@ -81,7 +81,7 @@ func (t *attacker) runningEndpoint() string {
 
 // intercept takes the places of k members while the client writes, and combines the shards that it sends them.
 func intercept(ctx context.Context, t *attacker) (value string, _ error) {
-	view, err := directtest.FetchView(ctx, t.runningEndpoint(), t.top.Cluster.ID)
+	view, err := e2etest.FetchView(ctx, t.runningEndpoint(), t.top.Cluster.ID)
 	if err != nil {
 		return "", err
 	}
@@ -91,7 +91,7 @@ func intercept(ctx context.Context, t *attacker) (value string, _ error) {
 			return "", err
 		}
 	}
-	impostors := directtest.StartImpostors(view, places)
+	impostors := e2etest.StartImpostors(view, places)
 	defer impostors.Close()
 	told := t.pinned.write(ctx, e2e.Transport{Dial: impostors.Dial})
 	err = until(ctx, func() (err error) {
@@ -107,7 +107,7 @@ func intercept(ctx context.Context, t *attacker) (value string, _ error) {
 // asMember returns TLS with a member's key if that was taken, and else with the attacker's best certificate.
 func (t *attacker) asMember(id dsv.NodeID) (*tls.Config, error) {
 	if seed, err := identity.ReadKeyFile(t.MemberKey(id)); err == nil {
-		return direct.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal())), nil
+		return protocol.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal())), nil
 	}
 	own, err := t.identity(id)
 	if err != nil {
@@ -121,7 +121,7 @@ func (t *attacker) combinePrepares(bodies [][]byte) (string, error) {
 	sets := map[dsv.ShareSet]map[int][]byte{}
 	most := 0
 	for _, body := range bodies {
-		parts, err := directtest.Decode(body, new(direct.Prepare))
+		parts, err := e2etest.Decode(body, new(protocol.Prepare))
 		if err != nil {
 			return "", err
 		}
@@ -145,15 +145,15 @@ func (t *attacker) combinePrepares(bodies [][]byte) (string, error) {
 
 // repeatRead sends the client's read to another holder, with the token's key if that was taken.
 func repeatRead(ctx context.Context, t *attacker) (string, error) {
-	key := directtest.NewKey()
+	key := e2etest.NewKey()
 	text, _ := os.ReadFile(filepath.Join(t.Dir, endToEndToken))
 	if signer, err := auth.ParseSigner("", text); err == nil {
 		key = signer.Key()
 	}
-	caller := directtest.NewCaller(t.pinned.name, key)
+	caller := e2etest.NewCaller(t.pinned.name, key)
 	defer caller.Close()
 	path := t.pinned.secret
-	read := direct.Read{Namespace: path.NS.String(), Queries: []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}}
-	answer, err := caller.Send(ctx, t.runningEndpoint()+direct.PathRead, direct.Encode(read))
+	read := protocol.Read{Namespace: path.NS.String(), Queries: []protocol.ReadQuery{{Key: path.Key.String(), Shard: true}}}
+	answer, err := caller.Send(ctx, t.runningEndpoint()+protocol.PathRead, protocol.Encode(read))
 	return "", cmp.Or(err, answer.Err())
 }

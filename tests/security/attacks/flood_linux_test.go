@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )

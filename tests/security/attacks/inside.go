@@ -9,9 +9,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 // replay shows each node a caller's statement that was made for its store. Where the attacker has none,

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/disk"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/cli/relay"
+	"github.com/dsvault/dsv/internal/ctl/relay"
 )
 
 func TestTheRelayIsAnEndToEndClient(t *testing.T) {

@@ -14,11 +14,11 @@ import (
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/dev"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 // FuzzPrepareAndCommit sends five nodes a valid write with changes. The inputs are appended to the encodings of PREPARE,
@@ -29,7 +29,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 	c, err := dev.Start(f.Context(), dev.Options{Memory: true, Protect: []string{prefix}, Logger: slog.New(slog.DiscardHandler)})
 	must(f, err)
 	f.Cleanup(func() { _ = c.Close() })
-	view, err := directtest.FetchView(f.Context(), c.Endpoints()[0], c.Fingerprint())
+	view, err := e2etest.FetchView(f.Context(), c.Endpoints()[0], c.Fingerprint())
 	must(f, err)
 	h := newHand(f, view, c.EndToEndToken())
 	honest := connect(f, client.Config{Endpoints: c.Endpoints(), Token: c.EndToEndToken(), Fingerprint: c.Fingerprint()}, e2e.Transport{})
@@ -43,7 +43,7 @@ func FuzzPrepareAndCommit(f *testing.F) {
 		commit := &metapb.Commit{Preimage: d.preimage}
 		for rank, member := range h.Config.HoldersOf(d.path.NS) {
 			ack := new(metapb.Ack)
-			if skipped>>rank&1 == 0 && h.accepts(t, member, direct.PathPrepare, direct.Encode(direct.Prepare{}, prepare, d.shards[rank]), ack) {
+			if skipped>>rank&1 == 0 && h.accepts(t, member, protocol.PathPrepare, protocol.Encode(protocol.Prepare{}, prepare, d.shards[rank]), ack) {
 				ack.Holder = uint32(rank)
 				commit.Acks = append(commit.Acks, ack)
 			}
@@ -56,9 +56,9 @@ func FuzzPrepareAndCommit(f *testing.F) {
 		}
 		_ = merge.Unmarshal(toCommit, commit)
 
-		var verdict direct.Verdict
-		body := direct.Encode(direct.Commit{Preimage: commit.Preimage, Acks: commit.Acks}, prepare)
-		committed := h.accepts(t, d.gateway, direct.PathCommit, body, &verdict) && verdict.Status.State == meta.TxCommitted
+		var verdict protocol.Verdict
+		body := protocol.Encode(protocol.Commit{Preimage: commit.Preimage, Acks: commit.Acks}, prepare)
+		committed := h.accepts(t, d.gateway, protocol.PathCommit, body, &verdict) && verdict.Status.State == meta.TxCommitted
 		if committed && (staged < five.W || !bytes.Equal(commit.Preimage, d.preimage)) {
 			t.Errorf("committed with %d stages and the random bytes %x", staged, commit.Preimage)
 		}
@@ -98,7 +98,7 @@ func (h *hand) accepts(t *testing.T, member dsv.NodeID, path string, body []byte
 	if err != nil || a.Status == http.StatusInternalServerError {
 		t.Fatalf("%s of %s: %v %s", path, member, err, a.Body)
 	}
-	_, err = directtest.Decode(a.Body, answer)
+	_, err = e2etest.Decode(a.Body, answer)
 	return a.Status == http.StatusOK && err == nil
 }
 

@@ -9,34 +9,34 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/request"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 // hand speaks the protocol step by step, with a valid token.
 type hand struct {
-	directtest.View
+	e2etest.View
 	ctx    context.Context
-	caller *directtest.Caller
+	caller *e2etest.Caller
 	author string
 }
 
-func newHand(t testing.TB, view directtest.View, token dsv.Secret) *hand {
+func newHand(t testing.TB, view e2etest.View, token dsv.Secret) *hand {
 	signer, err := auth.ParseSigner("", token.Reveal())
 	must(t, err)
-	h := &hand{View: view, ctx: t.Context(), caller: directtest.NewCaller(signer.Name(), signer.Key()), author: "token:" + signer.ID}
+	h := &hand{View: view, ctx: t.Context(), caller: e2etest.NewCaller(signer.Name(), signer.Key()), author: "token:" + signer.ID}
 	t.Cleanup(h.caller.Close)
 	return h
 }
 
-func (h *hand) ask(member dsv.NodeID, path string, body []byte) (directtest.Reply, error) {
+func (h *hand) ask(member dsv.NodeID, path string, body []byte) (e2etest.Reply, error) {
 	return h.caller.Send(h.ctx, "https://"+h.Reported.Addresses[member]+path, body)
 }
 
@@ -46,21 +46,21 @@ func (h *hand) call(member dsv.NodeID, path string, body []byte, answer any) err
 	if err = cmp.Or(err, a.Err()); err != nil {
 		return err
 	}
-	_, err = directtest.Decode(a.Body, answer)
+	_, err = e2etest.Decode(a.Body, answer)
 	return err
 }
 
 // answers returns what each holder answers to a read now, once it has its shard.
-func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]directtest.Reply {
-	questions := []direct.ReadQuery{{Key: path.Key.String(), Shard: true}}
-	read := direct.Encode(direct.Read{Namespace: path.NS.String(), Queries: questions, Consistency: dsv.Index})
-	all := map[dsv.NodeID]directtest.Reply{}
+func (h *hand) answers(t *testing.T, path dsv.Path) map[dsv.NodeID]e2etest.Reply {
+	questions := []e2e.ReadQuery{{Key: path.Key.String(), Shard: true}}
+	read := e2e.Encode(e2e.Read{Namespace: path.NS.String(), Queries: questions, Consistency: dsv.Index})
+	all := map[dsv.NodeID]e2etest.Reply{}
 	for _, member := range h.Config.Members {
 		must(t, cluster.Retry(h.ctx, waitTimeout, func() (err error) {
-			if all[member], err = h.ask(member, direct.PathRead, read); err != nil {
+			if all[member], err = h.ask(member, e2e.PathRead, read); err != nil {
 				return err
 			}
-			parts, err := directtest.Decode(all[member].Body, new([]direct.Item))
+			parts, err := e2etest.Decode(all[member].Body, new([]e2e.Item))
 			if err == nil {
 				_, err = shard.Parse(parts[1])
 			}
@@ -85,9 +85,9 @@ type draft struct {
 func (h *hand) begin(t testing.TB, path dsv.Path) draft {
 	d := draft{path: path, preimage: make([]byte, 32), gateway: h.Config.Members[0]}
 	_, _ = rand.Read(d.preimage)
-	begin := direct.Begin{Key: direct.Key{Namespace: path.NS.String()}, Ops: []direct.Op{{Kind: metapb.OpKind_PUT, Key: path.Key.String()}}}
-	var begun direct.BeginResponse
-	must(t, h.call(d.gateway, direct.PathBegin, direct.Encode(begin), &begun))
+	begin := e2e.Begin{Key: e2e.Key{Namespace: path.NS.String()}, Ops: []e2e.Op{{Kind: metapb.OpKind_PUT, Key: path.Key.String()}}}
+	var begun e2e.BeginResponse
+	must(t, h.call(d.gateway, e2e.PathBegin, e2e.Encode(begin), &begun))
 	d.tx = dsv.TxIDOf(meta.PartitionOf(path.NS, h.Config.Partitions), begun.T0, d.gateway, d.preimage)
 	return d
 }
@@ -105,14 +105,14 @@ func (h *hand) seal(d draft, value string) draft {
 // write prepares a draft at all holders, and commits it.
 func (h *hand) write(d draft) error {
 	prepare := crypt.Must(proto.Marshal(d.prepare))
-	commit := direct.Commit{Preimage: d.preimage}
+	commit := e2e.Commit{Preimage: d.preimage}
 	for rank, member := range h.Config.HoldersOf(d.path.NS) {
 		ack := new(metapb.Ack)
-		if err := h.call(member, direct.PathPrepare, direct.Encode(direct.Prepare{}, prepare, d.shards[rank]), ack); err != nil {
+		if err := h.call(member, e2e.PathPrepare, e2e.Encode(e2e.Prepare{}, prepare, d.shards[rank]), ack); err != nil {
 			return err
 		}
 		ack.Holder = uint32(rank)
 		commit.Acks = append(commit.Acks, ack)
 	}
-	return h.call(d.gateway, direct.PathCommit, direct.Encode(commit, prepare), new(direct.Verdict))
+	return h.call(d.gateway, e2e.PathCommit, e2e.Encode(commit, prepare), new(e2e.Verdict))
 }

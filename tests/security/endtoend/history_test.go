@@ -13,9 +13,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/history"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -71,9 +71,9 @@ type crash struct {
 	cancel context.CancelFunc
 }
 
-func crashing(x exchange) directtest.Reply {
+func crashing(x exchange) e2etest.Reply {
 	c, _ := x.Context().Value(crashKey{}).(*crash)
-	if c == nil || x.URL.Path == direct.PathConfig {
+	if c == nil || x.URL.Path == e2e.PathConfig {
 		return x.truth()
 	}
 	left := c.left.Add(-1)

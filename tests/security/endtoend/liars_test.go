@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 // exchange is a request as a member sees it, inside TLS.
@@ -27,13 +27,13 @@ type exchange struct {
 }
 
 // truth passes the request to the real member.
-func (x exchange) truth() directtest.Reply {
+func (x exchange) truth() e2etest.Reply {
 	req := x.Clone(x.Context())
 	req.ContentLength = int64(len(x.body))
 	if len(x.body) > 0 {
 		req.Body = io.NopCloser(bytes.NewReader(x.body))
 	}
-	a, err := directtest.ReadReply(x.next.RoundTrip(req))
+	a, err := e2etest.ReadReply(x.next.RoundTrip(req))
 	if err != nil {
 		return unavailable(x)
 	}
@@ -41,7 +41,7 @@ func (x exchange) truth() directtest.Reply {
 }
 
 // behavior answers in the place of a member.
-type behavior func(exchange) directtest.Reply
+type behavior func(exchange) e2etest.Reply
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
@@ -82,7 +82,7 @@ func withLiars(t *testing.T, count int, lie behavior, paths ...string) e2e.Trans
 			t.Errorf("nobody was asked for %v, so nobody has lied", paths)
 		}
 	})
-	return behavior(func(x exchange) directtest.Reply {
+	return behavior(func(x exchange) e2etest.Reply {
 		matches := func(path string) bool { return strings.HasPrefix(x.URL.Path, path) }
 		if slices.ContainsFunc(paths, matches) && lies(x.member) {
 			return lie(x)
@@ -91,14 +91,14 @@ func withLiars(t *testing.T, count int, lie behavior, paths ...string) e2e.Trans
 	}).transport()
 }
 
-func unavailable(exchange) directtest.Reply {
-	return directtest.Reply{Status: http.StatusServiceUnavailable, Header: http.Header{}}
+func unavailable(exchange) e2etest.Reply {
+	return e2etest.Reply{Status: http.StatusServiceUnavailable, Header: http.Header{}}
 }
 
 // says answers with a body under the active CONFIG, and does not ask the member.
 func (s *site) says(status int, body []byte) behavior {
-	return func(exchange) directtest.Reply {
-		return directtest.Reply{Status: status, Header: http.Header{direct.HeaderConfig: {s.Config.ID()}}, Body: body}
+	return func(exchange) e2etest.Reply {
+		return e2etest.Reply{Status: status, Header: http.Header{protocol.HeaderConfig: {s.Config.ID()}}, Body: body}
 	}
 }
 
@@ -109,12 +109,12 @@ func (s *site) refuses(kind dsv.Kind, code dsv.Code) behavior {
 
 // edits changes the message of a true answer, and the parts after it.
 func edits[M any](edit func(x exchange, message *M, parts [][]byte)) behavior {
-	return func(x exchange) directtest.Reply {
+	return func(x exchange) e2etest.Reply {
 		a := x.truth()
 		message := new(M)
-		if parts, err := directtest.Decode(a.Body, message); err == nil {
+		if parts, err := e2etest.Decode(a.Body, message); err == nil {
 			edit(x, message, parts)
-			a.Body = direct.Encode(message, parts...)
+			a.Body = protocol.Encode(message, parts...)
 		}
 		return a
 	}
@@ -122,7 +122,7 @@ func edits[M any](edit func(x exchange, message *M, parts [][]byte)) behavior {
 
 // withHeader changes a header of the behavior's answers.
 func (b behavior) withHeader(name, value string) behavior {
-	return func(x exchange) directtest.Reply {
+	return func(x exchange) e2etest.Reply {
 		a := b(x)
 		a.Header = a.Header.Clone()
 		a.Header.Set(name, value)
@@ -132,13 +132,13 @@ func (b behavior) withHeader(name, value string) behavior {
 
 // replaces changes a text in true answers.
 func replaces(old, with string) behavior {
-	return func(x exchange) directtest.Reply {
+	return func(x exchange) e2etest.Reply {
 		a := x.truth()
 		a.Body = bytes.ReplaceAll(a.Body, []byte(old), []byte(with))
 		return a
 	}
 }
 
-func replays(answers map[dsv.NodeID]directtest.Reply) behavior {
-	return func(x exchange) directtest.Reply { return answers[x.member] }
+func replays(answers map[dsv.NodeID]e2etest.Reply) behavior {
+	return func(x exchange) e2etest.Reply { return answers[x.member] }
 }

@@ -13,12 +13,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/jwt"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -27,36 +27,36 @@ type applicant struct {
 	provider
 	t      *testing.T
 	key    ed25519.PublicKey
-	caller *directtest.Caller
+	caller *e2etest.Caller
 }
 
 func (p provider) newApplicant(t *testing.T) applicant {
-	key := directtest.NewKey()
-	a := applicant{p, t, key.Public().(ed25519.PublicKey), directtest.NewCaller("", key)}
+	key := e2etest.NewKey()
+	a := applicant{p, t, key.Public().(ed25519.PublicKey), e2etest.NewCaller("", key)}
 	t.Cleanup(a.caller.Close)
 	return a
 }
 
 // proved returns a request with a genuine proof.
-func (a applicant) proved(text string, boundTo []byte) direct.Login {
+func (a applicant) proved(text string, boundTo []byte) e2e.Login {
 	token, signature, err := jwt.Parse([]byte(text))
 	must(a.t, err)
 	key := crypt.Must(jwt.ParseKeySet([]byte(a.JWKS()), jwt.UseSignature)).Keys[0]
-	return direct.Login{
+	return e2e.Login{
 		Issuer: a.endToEnd, UnsignedJWT: string(token.Unsigned), Key: key.Fingerprint[:], Pass: boundTo,
 		Proof: key.Prove(token, signature, jwt.Context{Cluster: a.site.Config.ClusterID, Pass: boundTo}),
 	}
 }
 
-func (a applicant) ask(path string, q direct.Login, answer any) error {
-	got, err := a.caller.Send(a.t.Context(), a.site.Endpoint(0)+path, direct.Encode(q))
+func (a applicant) ask(path string, q e2e.Login, answer any) error {
+	got, err := a.caller.Send(a.t.Context(), a.site.Endpoint(0)+path, e2e.Encode(q))
 	must(a.t, err)
 	if got.Status != http.StatusOK {
 		var problem dsv.Problem
 		must(a.t, json.Unmarshal(got.Body, &problem))
 		return problem.AsError(got.Status)
 	}
-	_, err = directtest.Decode(got.Body, answer)
+	_, err = e2etest.Decode(got.Body, answer)
 	return err
 }
 
@@ -65,8 +65,8 @@ func TestAttemptsAtALogin(t *testing.T) {
 	owner, member := p.newApplicant(t), p.newApplicant(t)
 	genuine := p.jwtFor(audience)
 	first := owner.proved(genuine, owner.key)
-	var terms direct.LoginTerms
-	must(t, cluster.Retry(t.Context(), waitTimeout, func() error { return owner.ask(direct.PathLoginTerms, first, &terms) }))
+	var terms e2e.LoginTerms
+	must(t, cluster.Retry(t.Context(), waitTimeout, func() error { return owner.ask(e2e.PathLoginTerms, first, &terms) }))
 	passOf := func(a applicant, life time.Duration) []byte {
 		pass := crypt.Must(auth.ParsePass(terms.Pass))
 		copy(pass.Key[:], a.key)
@@ -74,10 +74,10 @@ func TestAttemptsAtALogin(t *testing.T) {
 		return pass.Bytes()
 	}
 	second := owner.proved(genuine, passOf(owner, time.Hour))
-	must(t, owner.ask(direct.PathLoginEndorse, second, new([]byte)))
+	must(t, owner.ask(e2e.PathLoginEndorse, second, new([]byte)))
 
 	own := passOf(member, time.Hour)
-	withPass := func(q direct.Login, pass []byte) direct.Login {
+	withPass := func(q e2e.Login, pass []byte) e2e.Login {
 		q.Pass = pass
 		return q
 	}
@@ -85,12 +85,12 @@ func TestAttemptsAtALogin(t *testing.T) {
 	viaOrdinary.Issuer = p.ordinary
 	stranger := p.Sign(p.claims().With(issuer.Claims{"sub": "stranger"}))
 	elsewhere := p.site.newProvider(t, time.Hour).newApplicant(t)
-	const ask, endorse = direct.PathLoginTerms, direct.PathLoginEndorse
+	const ask, endorse = e2e.PathLoginTerms, e2e.PathLoginEndorse
 	for _, c := range []struct {
 		name string
 		by   applicant
 		path string
-		q    direct.Login
+		q    e2e.Login
 		want dsv.Code
 	}{
 		{"terms for an ordinary JWT", member, ask, member.proved(p.jwtFor("dsv"), member.key), dsv.ReasonAudience},

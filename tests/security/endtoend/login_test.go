@@ -18,11 +18,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -152,19 +152,19 @@ func TestLoginsBesideTwoLiars(t *testing.T) {
 		path string
 		lie  behavior
 	}{
-		"a false key":       {direct.PathLoginKeys, s.says(http.StatusOK, direct.Encode([][]byte{falseKey}))},
-		"another name":      {direct.PathLoginTerms, replaces(subject, "some-other")},
-		"false stores":      {direct.PathLoginTerms, edits(func(_ exchange, m *direct.LoginTerms, _ [][]byte) { clear(m.Stores) })},
-		"a bad endorsement": {direct.PathLoginEndorse, s.says(http.StatusOK, direct.Encode(make([]byte, 64)))},
-		"refusals":          {direct.PathLogin, s.refuses(dsv.KindDenied, dsv.CodeLoginRefused)},
-		"nonsense":          {direct.PathLogin, s.says(http.StatusOK, direct.Encode(7))},
-		"no answers":        {direct.PathLogin, unavailable},
+		"a false key":       {protocol.PathLoginKeys, s.says(http.StatusOK, protocol.Encode([][]byte{falseKey}))},
+		"another name":      {protocol.PathLoginTerms, replaces(subject, "some-other")},
+		"false stores":      {protocol.PathLoginTerms, edits(func(_ exchange, m *protocol.LoginTerms, _ [][]byte) { clear(m.Stores) })},
+		"a bad endorsement": {protocol.PathLoginEndorse, s.says(http.StatusOK, protocol.Encode(make([]byte, 64)))},
+		"refusals":          {protocol.PathLogin, s.refuses(dsv.KindDenied, dsv.CodeLoginRefused)},
+		"nonsense":          {protocol.PathLogin, s.says(http.StatusOK, protocol.Encode(7))},
+		"no answers":        {protocol.PathLogin, unavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := p.config()
 			cfg.Login.LoggedIn = func(l dsv.Login) {
 				signers := len(crypt.Must(auth.ParseSigner("", l.Token.Reveal())).Chain.Endorsements)
-				if l.Name != subject || c.path == direct.PathLoginEndorse && signers != five.K {
+				if l.Name != subject || c.path == protocol.PathLoginEndorse && signers != five.K {
 					t.Errorf("logged in as %s, with %d endorsements", l.Name, signers)
 				}
 			}
@@ -179,21 +179,21 @@ func TestNoProofUnderAKeyOfLiars(t *testing.T) {
 	p := s.newProvider(t, time.Hour)
 	key := issuer.NewKey("ES256")
 	der := crypt.Must(x509.MarshalPKIXPublicKey(key.Private.Public()))
-	lie := func(x exchange) directtest.Reply {
-		if x.URL.Path != direct.PathLoginKeys {
+	lie := func(x exchange) e2etest.Reply {
+		if x.URL.Path != protocol.PathLoginKeys {
 			t.Errorf("the client has sent a proof to %s", x.URL.Path)
 		}
-		return s.says(http.StatusOK, direct.Encode([][]byte{der, der, der}))(x)
+		return s.says(http.StatusOK, protocol.Encode([][]byte{der, der, der}))(x)
 	}
-	c := connect(t, p.config(), withLiars(t, 2, lie, direct.PathLogin))
+	c := connect(t, p.config(), withLiars(t, 2, lie, protocol.PathLogin))
 	_, err := c.Login(t.Context(), dsv.LoginRequest{JWT: secret(key.Sign(p.claims()))})
 	wantReason(t, err, dsv.ReasonKey)
 }
 
 func TestANewPassKeepsTheConfirmedConfig(t *testing.T) {
 	var confirmed atomic.Bool
-	c := connect(t, shared(t).newProvider(t, time.Hour).config(), behavior(func(x exchange) directtest.Reply {
-		if x.URL.Path == direct.PathConfig && confirmed.Load() {
+	c := connect(t, shared(t).newProvider(t, time.Hour).config(), behavior(func(x exchange) e2etest.Reply {
+		if x.URL.Path == protocol.PathConfig && confirmed.Load() {
 			return unavailable(x)
 		}
 		return x.truth()

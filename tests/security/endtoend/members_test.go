@@ -11,40 +11,40 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 // memberTLS returns TLS with the key of the member at an index.
 func (s *site) memberTLS(i int) *tls.Config {
 	seed := crypt.Must(identity.ReadKeyFile(s.Layout().MemberKey(s.NodeID(i))))
-	return direct.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal()))
+	return protocol.ServerTLS(ed25519.NewKeyFromSeed(seed.Reveal()))
 }
 
 // impostors takes the places of the first members.
-func (s *site) impostors(t *testing.T, view directtest.View, count int, tlsOf func(i int) *tls.Config) *directtest.Impostors {
+func (s *site) impostors(t *testing.T, view e2etest.View, count int, tlsOf func(i int) *tls.Config) *e2etest.Impostors {
 	places := map[string]*tls.Config{}
 	for i := range count {
 		places[s.Reported.Addresses[s.NodeID(i)]] = tlsOf(i)
 	}
-	m := directtest.StartImpostors(view, places)
+	m := e2etest.StartImpostors(view, places)
 	t.Cleanup(m.Close)
 	return m
 }
 
 // writeTo tries a write beside impostors, and reports whether they get a shard.
-func writeTo(t *testing.T, cfg client.Config, m *directtest.Impostors) (leaked bool, err error) {
+func writeTo(t *testing.T, cfg client.Config, m *e2etest.Impostors) (leaked bool, err error) {
 	_, err = connect(t, cfg, e2e.Transport{Dial: m.Dial}).Create(t.Context(), newPath(), secret("value"), nil)
 	return len(m.PrepareBodies()) > 0, err
 }
 
 // signed returns a view with one more CONFIG, which the operator has signed and no log has.
-func (s *site) signed(t *testing.T, edit func(*meta.Config)) (_ directtest.View, fingerprint string) {
+func (s *site) signed(t *testing.T, edit func(*meta.Config)) (_ e2etest.View, fingerprint string) {
 	view := s.View
 	edit(&view.Config)
 	record, err := view.Config.Sign(crypt.Must(setup.OperatorKey(s.Layout().OperatorKey(1))), s.Config)
@@ -62,11 +62,11 @@ func TestOnlyMemberKeysCount(t *testing.T) {
 		"the nodes' certificates": func(i int) *tls.Config {
 			return crypt.Must(identity.Load(setup.Identity(s.Layout().Node(s.NodeID(i))))).HTTPServerTLS()
 		},
-		"other keys":                func(int) *tls.Config { return direct.ServerTLS(directtest.NewKey()) },
+		"other keys":                func(int) *tls.Config { return protocol.ServerTLS(e2etest.NewKey()) },
 		"k-1 keys at all addresses": func(i int) *tls.Config { return s.memberTLS(i % (five.K - 1)) },
 		"only the public keys": func(i int) *tls.Config {
 			conf := s.memberTLS(i)
-			conf.Certificates[0].PrivateKey = directtest.NewKey()
+			conf.Certificates[0].PrivateKey = e2etest.NewKey()
 			return conf
 		},
 		"TLS 1.2": func(i int) *tls.Config {
@@ -92,11 +92,11 @@ func TestAPracticeConfigIsRefused(t *testing.T) {
 	practice, fingerprint := s.signed(t, func(c *meta.Config) {
 		c.MemberKeys = nil
 		for i := range c.Members {
-			keys = append(keys, directtest.NewKey())
+			keys = append(keys, e2etest.NewKey())
 			c.MemberKeys = append(c.MemberKeys, keys[i].Public().(ed25519.PublicKey))
 		}
 	})
-	m := s.impostors(t, practice, five.N, func(i int) *tls.Config { return direct.ServerTLS(keys[i]) })
+	m := s.impostors(t, practice, five.N, func(i int) *tls.Config { return protocol.ServerTLS(keys[i]) })
 	cfg := s.once()
 	if leaked, err := writeTo(t, cfg, m); leaked || dsv.CodeOf(err) != client.CodeFingerprint {
 		t.Errorf("the practice gets a shard: %t; the client says: %v", leaked, err)

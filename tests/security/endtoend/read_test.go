@@ -11,8 +11,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 const farOffset = "9223372036854775807"
@@ -32,42 +32,42 @@ func TestReadsBesideLiars(t *testing.T) {
 	swapped := replays(h.answers(t, other))
 
 	invented := h.seal(h.begin(t, path), "forged")
-	forged := edits(func(x exchange, items *[]direct.Item, parts [][]byte) {
+	forged := edits(func(x exchange, items *[]e2e.Item, parts [][]byte) {
 		(*items)[0].ShareSet = dsv.ShareSet{Tx: invented.tx}.Bytes()
 		(*items)[0].Digests = invented.prepare.GetOps()[0].GetDigests()
 		parts[1] = invented.shards[slices.Index(s.Config.HoldersOf(path.NS), x.member)]
 	})
 	for name, lie := range map[string]behavior{
 		"an old version":           old,
-		"an old one from far on":   old.withHeader(direct.HeaderApplied, farOffset),
+		"an old one from far on":   old.withHeader(e2e.HeaderApplied, farOffset),
 		"a value of their own":     forged,
 		"another secret":           swapped,
-		"another holder's answer":  func(exchange) directtest.Reply { return current["n1"] },
-		"a damaged shard":          edits(func(_ exchange, _ *[]direct.Item, parts [][]byte) { parts[1][len(parts[1])-1]++ }),
-		"no shard":                 edits(func(_ exchange, _ *[]direct.Item, parts [][]byte) { clear(parts) }),
-		"another version's number": edits(func(_ exchange, items *[]direct.Item, _ [][]byte) { (*items)[0].Found.Version++ }),
-		"an inflated position":     truthful.withHeader(direct.HeaderApplied, farOffset),
-		"a negative position":      truthful.withHeader(direct.HeaderApplied, "-7"),
-		"no position":              truthful.withHeader(direct.HeaderApplied, ""),
-		"another CONFIG":           truthful.withHeader(direct.HeaderConfig, "other"),
-		"a change of holders":      truthful.withHeader(direct.HeaderHoldersChanged, farOffset),
+		"another holder's answer":  func(exchange) e2etest.Reply { return current["n1"] },
+		"a damaged shard":          edits(func(_ exchange, _ *[]e2e.Item, parts [][]byte) { parts[1][len(parts[1])-1]++ }),
+		"no shard":                 edits(func(_ exchange, _ *[]e2e.Item, parts [][]byte) { clear(parts) }),
+		"another version's number": edits(func(_ exchange, items *[]e2e.Item, _ [][]byte) { (*items)[0].Found.Version++ }),
+		"an inflated position":     truthful.withHeader(e2e.HeaderApplied, farOffset),
+		"a negative position":      truthful.withHeader(e2e.HeaderApplied, "-7"),
+		"no position":              truthful.withHeader(e2e.HeaderApplied, ""),
+		"another CONFIG":           truthful.withHeader(e2e.HeaderConfig, "other"),
+		"a change of holders":      truthful.withHeader(e2e.HeaderHoldersChanged, farOffset),
 		"not found":                s.refuses(dsv.KindNotFound, dsv.CodeNotFound),
 		"a revoked token":          s.refuses(dsv.KindUnauthenticated, dsv.CodeUnauthenticated),
 		"a redirect":               s.says(http.StatusTemporaryRedirect, []byte("{}")),
 		"nothing":                  s.says(http.StatusOK, nil),
-		"null":                     s.says(http.StatusOK, direct.Encode(nil)),
+		"null":                     s.says(http.StatusOK, e2e.Encode(nil)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			found := wantValue(t, s.deceived(t, five.K-1, lie, direct.PathRead), path, 2, "new")
+			found := wantValue(t, s.deceived(t, five.K-1, lie, e2e.PathRead), path, 2, "new")
 			s.wantPosition(t, path, found.Position)
 		})
 	}
 	t.Run("k liars succeed", func(t *testing.T) {
-		wantValue(t, s.deceived(t, five.K, old, direct.PathRead), path, 1, "old")
-		wantValue(t, s.deceived(t, five.K, forged, direct.PathRead), path, 2, "forged")
+		wantValue(t, s.deceived(t, five.K, old, e2e.PathRead), path, 1, "old")
+		wantValue(t, s.deceived(t, five.K, forged, e2e.PathRead), path, 2, "forged")
 	})
 	t.Run("shards are bound to their name", func(t *testing.T) {
-		if found, err := s.deceived(t, five.N, swapped, direct.PathRead).Get(t.Context(), path, nil); err == nil {
+		if found, err := s.deceived(t, five.N, swapped, e2e.PathRead).Get(t.Context(), path, nil); err == nil {
 			t.Errorf("read %q", found.Value.Reveal())
 		}
 	})
@@ -94,8 +94,8 @@ func TestMetadataBesideLiars(t *testing.T) {
 		"another author":       replaces(h.author, "token:0000000000000000"),
 		"an empty answer":      s.says(http.StatusOK, []byte("{}")),
 		"a refusal":            s.refuses(dsv.KindDenied, dsv.CodeDenied),
-		"an inflated position": truthful.withHeader(direct.HeaderApplied, farOffset).withHeader("Dsv-Position", "0:"+farOffset),
-		"no position":          truthful.withHeader(direct.HeaderApplied, ""),
+		"an inflated position": truthful.withHeader(e2e.HeaderApplied, farOffset).withHeader("Dsv-Position", "0:"+farOffset),
+		"no position":          truthful.withHeader(e2e.HeaderApplied, ""),
 	} {
 		t.Run(name, func(t *testing.T) {
 			names, err := s.deceived(t, five.K-1, lie, "/v1/").List(t.Context(), path.NS, nil)
@@ -148,10 +148,10 @@ func TestOneAnswerOutweighsALiarAndALaggingHolder(t *testing.T) {
 	current := h.answers(t, path)
 
 	const liar, lagging, down = "n1", "n2", "n3"
-	holders := behavior(func(x exchange) directtest.Reply {
-		floor, _ := strconv.ParseInt(x.Header.Get(direct.HeaderMinOffset), 10, 64)
+	holders := behavior(func(x exchange) e2etest.Reply {
+		floor, _ := strconv.ParseInt(x.Header.Get(e2e.HeaderMinOffset), 10, 64)
 		switch {
-		case x.URL.Path != direct.PathRead:
+		case x.URL.Path != e2e.PathRead:
 			return x.truth()
 		case x.member == lagging && floor < written.Position.Offset:
 			return old[lagging]

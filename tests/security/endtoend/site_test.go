@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/cluster"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
@@ -33,7 +33,7 @@ var (
 // site is a cluster of processes with a protected prefix.
 type site struct {
 	*cluster.Cluster
-	directtest.View
+	e2etest.View
 	pinned client.Config
 	extra  int // members beyond n
 }
@@ -100,7 +100,7 @@ func (s *site) start(dir string, q dsv.Quorum) error {
 		return err
 	}
 	return cluster.Retry(ctx, waitTimeout, func() (err error) {
-		s.View, err = directtest.FetchView(ctx, s.Endpoint(0), topology.Cluster.ID)
+		s.View, err = e2etest.FetchView(ctx, s.Endpoint(0), topology.Cluster.ID)
 		if err == nil && !s.Config.Protected.Covers(prefix) {
 			return fmt.Errorf("%s is not protected", prefix)
 		}

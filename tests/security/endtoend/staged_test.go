@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	protocol "github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
@@ -37,8 +37,8 @@ func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
 	must(t, s.StopLog())
 	for _, d := range drafts {
 		for rank, member := range h.Config.HoldersOf(d.path.NS) {
-			body := direct.Encode(direct.Prepare{}, crypt.Must(proto.Marshal(d.prepare)), d.shards[rank])
-			must(t, h.call(member, direct.PathPrepare, body, new(metapb.Ack)))
+			body := protocol.Encode(protocol.Prepare{}, crypt.Must(proto.Marshal(d.prepare)), d.shards[rank])
+			must(t, h.call(member, protocol.PathPrepare, body, new(metapb.Ack)))
 		}
 	}
 
@@ -49,10 +49,10 @@ func TestReadsBesideAStagedPutWithoutTheLog(t *testing.T) {
 	}
 
 	var offset atomic.Int64
-	apart := behavior(func(x exchange) directtest.Reply {
+	apart := behavior(func(x exchange) e2etest.Reply {
 		a := x.truth()
-		if a.Header.Get(direct.HeaderApplied) != "" {
-			a.Header.Set(direct.HeaderApplied, strconv.FormatInt(offset.Add(1), 10))
+		if a.Header.Get(protocol.HeaderApplied) != "" {
+			a.Header.Set(protocol.HeaderApplied, strconv.FormatInt(offset.Add(1), 10))
 		}
 		return a
 	})

@@ -11,34 +11,34 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/direct"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/tests/kit/core"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 // One liar neither stops a write, nor changes what it does.
 func TestWritesBesideALiar(t *testing.T) {
 	s := shared(t)
 	honest := s.honest(t)
-	begins := func(edit func(*direct.BeginResponse)) behavior {
-		return edits(func(_ exchange, b *direct.BeginResponse, _ [][]byte) { edit(b) })
+	begins := func(edit func(*e2e.BeginResponse)) behavior {
+		return edits(func(_ exchange, b *e2e.BeginResponse, _ [][]byte) { edit(b) })
 	}
 	acks := func(edit func(*metapb.Ack)) behavior {
 		return edits(func(_ exchange, a *metapb.Ack, _ [][]byte) { edit(a) })
 	}
 	for step, lies := range map[string]map[string]behavior{
-		direct.PathBegin: {
-			"a time far ahead":    begins(func(b *direct.BeginResponse) { b.T0 += 1000 * meta.MaxSkew }),
-			"a negative time":     begins(func(b *direct.BeginResponse) { b.T0 = -1000 * meta.MaxSkew }),
-			"a limit on versions": begins(func(b *direct.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1} }),
-			"an impossible limit": begins(func(b *direct.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1 << 31} }),
-			"no known version":    begins(func(b *direct.BeginResponse) { b.Basis.Known = nil }),
-			"a version far ahead": begins(func(b *direct.BeginResponse) { b.Basis.Known = map[int]uint64{0: 99} }),
+		e2e.PathBegin: {
+			"a time far ahead":    begins(func(b *e2e.BeginResponse) { b.T0 += 1000 * meta.MaxSkew }),
+			"a negative time":     begins(func(b *e2e.BeginResponse) { b.T0 = -1000 * meta.MaxSkew }),
+			"a limit on versions": begins(func(b *e2e.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1} }),
+			"an impossible limit": begins(func(b *e2e.BeginResponse) { b.Basis.Inherited = &metapb.Limits{MaxVersions: 1 << 31} }),
+			"no known version":    begins(func(b *e2e.BeginResponse) { b.Basis.Known = nil }),
+			"a version far ahead": begins(func(b *e2e.BeginResponse) { b.Basis.Known = map[int]uint64{0: 99} }),
 			"a refusal to begin":  s.refuses(dsv.KindDenied, dsv.CodeDenied),
 		},
-		direct.PathPrepare: {
+		e2e.PathPrepare: {
 			"a false signature":  s.falseAck(),
 			"a short store id":   acks(func(a *metapb.Ack) { a.StoreId = a.StoreId[:len(a.StoreId)/2] }),
 			"another rank":       acks(func(a *metapb.Ack) { a.Holder = 3 }),
@@ -70,14 +70,14 @@ func TestWritesBesideALiar(t *testing.T) {
 
 // falseAck acknowledges a prepare request, and stores nothing.
 func (s *site) falseAck() behavior {
-	return s.says(http.StatusOK, direct.Encode(&metapb.Ack{StoreId: make([]byte, 32), Signature: make([]byte, 64), Size: 1}))
+	return s.says(http.StatusOK, e2e.Encode(&metapb.Ack{StoreId: make([]byte, 32), Signature: make([]byte, 64), Size: 1}))
 }
 
 // transactionOf returns the id in a request to commit, or for an outcome.
 func transactionOf(x exchange) dsv.TxID {
-	var outcome direct.Outcome
-	parts := crypt.Must(directtest.Decode(x.body, &outcome))
-	if x.URL.Path == direct.PathOutcome {
+	var outcome e2e.Outcome
+	parts := crypt.Must(e2etest.Decode(x.body, &outcome))
+	if x.URL.Path == e2e.PathOutcome {
 		return crypt.Must(dsv.ParseTxID(outcome.Operation))
 	}
 	return meta.DecodePrepare(parts[0]).Tx
@@ -91,8 +91,8 @@ func TestOutcomesBesideLiars(t *testing.T) {
 	reports := func(status meta.TxStatus) behavior {
 		status.Caller = h.author
 		status.Namespace = ns
-		return func(x exchange) directtest.Reply {
-			return s.says(http.StatusOK, direct.Encode(direct.Verdict{Tx: transactionOf(x), Status: status}))(x)
+		return func(x exchange) e2etest.Reply {
+			return s.says(http.StatusOK, e2e.Encode(e2e.Verdict{Tx: transactionOf(x), Status: status}))(x)
 		}
 	}
 	results := []*metapb.OpResult{{Key: "KEY", Kind: metapb.OpKind_CREATE, Version: 7}}
@@ -104,14 +104,14 @@ func TestOutcomesBesideLiars(t *testing.T) {
 		"invalid":     s.refuses(dsv.KindInvalid, dsv.CodeInvalid),
 		"unavailable": s.refuses(dsv.KindUnavailable, dsv.CodeWriteQuorum),
 	} {
-		appends := func(x exchange) directtest.Reply {
+		appends := func(x exchange) e2etest.Reply {
 			x.truth()
 			return withholds(x)
 		}
 		for key, lie := range map[string]behavior{name + "-withheld": withholds, name + "-appended": appends} {
 			t.Run(key, func(t *testing.T) {
 				path := crypt.Must(dsv.ParsePath(ns, key))
-				c := s.deceived(t, five.K-1, lie, direct.PathCommit, direct.PathOutcome)
+				c := s.deceived(t, five.K-1, lie, e2e.PathCommit, e2e.PathOutcome)
 				if written, err := c.Create(t.Context(), path, secret("value"), nil); err != nil || written.Version != 1 {
 					t.Fatalf("wrote version %d: %v", written.Version, err)
 				}
@@ -119,7 +119,7 @@ func TestOutcomesBesideLiars(t *testing.T) {
 			})
 		}
 	}
-	c := s.deceived(t, five.K, committed, direct.PathCommit, direct.PathOutcome)
+	c := s.deceived(t, five.K, committed, e2e.PathCommit, e2e.PathOutcome)
 	if written := put(t, c, crypt.Must(dsv.ParsePath(ns, "KEY")), "value"); written.Version != 7 {
 		t.Errorf("k liars must succeed: %+v", written)
 	}
@@ -132,7 +132,7 @@ func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
 	defer giveUp()
 	var commit atomic.Pointer[[]byte]
 	var refusals atomic.Int32
-	withholds := func(x exchange) directtest.Reply {
+	withholds := func(x exchange) e2etest.Reply {
 		commit.Store(&x.body)
 		if int(refusals.Add(1)) > five.N {
 			giveUp()
@@ -140,11 +140,11 @@ func TestAWithheldCommitLeavesTheOutcomeUnknown(t *testing.T) {
 		return s.refuses(dsv.KindUnavailable, dsv.CodeWriteQuorum)(x)
 	}
 	path := newPath()
-	_, err := s.deceived(t, five.N, withholds, direct.PathCommit).Create(ctx, path, secret("late"), nil)
+	_, err := s.deceived(t, five.N, withholds, e2e.PathCommit).Create(ctx, path, secret("late"), nil)
 	if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 		t.Fatalf("the client says: %v", err)
 	}
-	must(t, newHand(t, s.View, s.pinned.Token).call("n1", direct.PathCommit, *commit.Load(), new(direct.Verdict)))
+	must(t, newHand(t, s.View, s.pinned.Token).call("n1", e2e.PathCommit, *commit.Load(), new(e2e.Verdict)))
 	wantValue(t, s.honest(t), path, 1, "late")
 }
 
@@ -179,13 +179,13 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 	path := newPath()
 	var reuse sync.Once
 	var reused atomic.Bool
-	lie := func(x exchange) directtest.Reply {
-		if x.URL.Path == direct.PathPrepare && !reused.Load() {
+	lie := func(x exchange) e2etest.Reply {
+		if x.URL.Path == e2e.PathPrepare && !reused.Load() {
 			return s.falseAck()(x)
 		}
 		reuse.Do(func() {
-			var commit direct.Commit
-			prepare := meta.DecodePrepare(crypt.Must(directtest.Decode(x.body, &commit))[0])
+			var commit e2e.Commit
+			prepare := meta.DecodePrepare(crypt.Must(e2etest.Decode(x.body, &commit))[0])
 			d := draft{path: path, tx: prepare.Tx, preimage: commit.Preimage, gateway: dsv.NodeID(prepare.Msg.GetGateway())}
 			if err := rival.write(rival.seal(d, "theirs")); err != nil {
 				t.Error(err)
@@ -194,6 +194,6 @@ func TestAnotherWriteUnderTheSameID(t *testing.T) {
 		})
 		return x.truth()
 	}
-	put(t, s.deceived(t, five.N, lie, direct.PathPrepare, direct.PathCommit), path, "ours")
+	put(t, s.deceived(t, five.N, lie, e2e.PathPrepare, e2e.PathCommit), path, "ours")
 	wantValue(t, s.honest(t), path, 2, "ours")
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/direct"
-	"github.com/dsvault/dsv/tests/kit/directtest"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/tests/kit/e2etest"
 )
 
 // A writer gives k holders the shards of one value, and the others those of another. Even those k give no value.
@@ -26,13 +26,13 @@ func TestInconsistentShardsFailForEveryKHolders(t *testing.T) {
 		if bits.OnesCount(ranks) != five.K {
 			continue
 		}
-		onlyThese := func(x exchange) directtest.Reply {
+		onlyThese := func(x exchange) e2etest.Reply {
 			if ranks>>slices.Index(s.Config.HoldersOf(path.NS), x.member)&1 == 0 {
 				return unavailable(x)
 			}
 			return x.truth()
 		}
-		found, err := s.deceived(t, five.N, onlyThese, direct.PathRead).Get(t.Context(), path, nil)
+		found, err := s.deceived(t, five.N, onlyThese, e2e.PathRead).Get(t.Context(), path, nil)
 		if dsv.KindOf(err) != dsv.KindInternal || !strings.Contains(err.Error(), h.author) {
 			t.Errorf("ranks %05b give %q, %v; want an error that names the author", ranks, found.Value.Reveal(), err)
 		}

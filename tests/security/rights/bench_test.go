@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	dsvclient "github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/tests/bench/usage"
 	processes "github.com/dsvault/dsv/tests/kit/cluster"

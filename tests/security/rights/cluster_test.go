@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/server/api"
-	v1 "github.com/dsvault/dsv/internal/server/api/v1"
-	"github.com/dsvault/dsv/internal/server/api/vault"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/api"
+	v1 "github.com/dsvault/dsv/internal/node/api/v1"
+	"github.com/dsvault/dsv/internal/node/api/vault"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 

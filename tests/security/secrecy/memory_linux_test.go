@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/server/gateway"
-	"github.com/dsvault/dsv/internal/server/replica"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 // author writes a random log. Its records are made as nodes make them, and some are spoiled then.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 func (m *Machine) mark(r *metapb.Mark) bool {

@@ -3,7 +3,7 @@ package reference
 import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 // group decides each COMMIT of a GROUP as if it stood alone, and returns the outcomes of those that are not void.

@@ -3,7 +3,7 @@ package reference
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 

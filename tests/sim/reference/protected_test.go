@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 func TestRandomProtection(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/server/gateway"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/long"

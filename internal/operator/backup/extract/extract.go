@@ -13,9 +13,9 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/carried"
-	"github.com/dsvault/dsv/internal/custodian"
-	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/keys/custodian"
+	"github.com/dsvault/dsv/internal/keys/keeper"
+	"github.com/dsvault/dsv/internal/protocol/carried"
 )
 
 // Set is the backups of some nodes, with what it takes to open them.

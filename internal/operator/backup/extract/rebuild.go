@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // use says what is done with a version.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/carried"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/protocol/carried"
 )
 
 // secret is one secret as one snapshot has it.

@@ -9,12 +9,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/custodian"
+	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/backupset"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // source is one backup while it is read.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/cli/secretfile"
+	"github.com/dsvault/dsv/internal/ctl/secretfile"
 )
 
 // YAML returns secrets of a namespace, and of those below it, as the file that dsvctl secret import reads. The caller

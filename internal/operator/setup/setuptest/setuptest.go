@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/tests/kit/faults"

@@ -29,7 +29,7 @@ var (
 // Writes is set if the steps of a write are hit too. One procedure is enough for these.
 const Writes = "FAIL_WRITES"
 
-// WritePaths are the folders and files below internal/server whose steps belong to a write.
+// WritePaths are the folders and files below internal/node whose steps belong to a write.
 var WritePaths = []string{"txn/", "replica/prepare.go", "replica/prepare_group.go", "replica/decide.go"}
 
 func isOfAWrite(calls string) bool {

@@ -1,0 +1,153 @@
+// Package leaks finds where the values of secrets are: in files and streams, or in other secrets. It compares in this
+// process, so no node learns a hash of a value, and it writes nothing to disk.
+package leaks
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
+	"github.com/dsvault/dsv/internal/ctl/notsecret"
+	"github.com/dsvault/dsv/internal/ctl/protection"
+)
+
+// Version is a version of a secret with its value.
+type Version struct {
+	Path   dsv.Path
+	Number uint64
+	Live   bool
+	Value  dsv.Secret
+	Mark   notsecret.Mark // of the secret
+}
+
+// Unread is something that a result does not cover, and the reason.
+type Unread struct {
+	Name   string `json:"name"`
+	Reason string `json:"reason"`
+}
+
+// Reader reads values. It goes on after one that it cannot read, and keeps a list of those.
+type Reader struct {
+	Client *client.Client
+	Except Except
+	Unread []Unread
+
+	AllowEmpty bool // a namespace without secrets is no mistake
+	NoHistory  bool // StillExposed has skipped secrets whose history the token may not read
+}
+
+// ReadNamespace reads the live versions in a namespace. With old, it also reads all other versions that still have a value.
+// With below, it includes the namespaces below, and "" stands for all.
+func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) ([]Version, error) {
+	listed, err := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}.List(ctx, dsv.ListOptions{Deleted: old})
+	if dsv.KindOf(err) == dsv.KindDenied {
+		r.Unread = append(r.Unread, Unread{namespaceName(ns), err.Error()})
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := r.noteHidden(ctx, ns, below); err != nil {
+		return nil, err
+	}
+	if len(listed) == 0 && ns != "" && !r.AllowEmpty {
+		r.Unread = append(r.Unread, Unread{namespaceName(ns), "it has no secret: check the name, or add -r for the namespaces below it"})
+	}
+	listed = slices.DeleteFunc(listed, func(l migrate.Listed) bool { return r.Except.has(l.Path, "") })
+	wanted := lists.FilterMap(listed, func(l migrate.Listed) (Version, bool) { return Version{Path: l.Path}, !l.Deleted })
+	if old {
+		secrets := lists.Map(listed, func(l migrate.Listed) Version { return Version{Path: l.Path} })
+		earlier, err := r.collect(ctx, secrets, r.oldVersions)
+		if err != nil {
+			return nil, err
+		}
+		wanted = append(wanted, earlier...)
+	}
+	return r.collect(ctx, wanted, r.get)
+}
+
+func namespaceName(ns string) string {
+	if ns == "" {
+		return "all namespaces"
+	}
+	return ns + ":"
+}
+
+// noteHidden adds to Unread what a list omits without an error.
+func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
+	id, err := r.Client.WhoAmI(ctx)
+	if err != nil {
+		return err
+	}
+	me := auth.CallerWith(id.Rules)
+	tree, _ := auth.ParsePrefix(ns) // The node has accepted it.
+	denied := me.AllowNamespace(auth.List, tree.Namespace())
+	if below {
+		denied = me.AllowTree(auth.List, tree)
+		if hidden := protection.Of(r.Client, id).Hidden(tree.String()); len(hidden) > 0 {
+			r.Unread = append(r.Unread, Unread{fmt.Sprint(hidden), "protected secrets need an end-to-end context"})
+		}
+	}
+	if denied != nil {
+		r.Unread = append(r.Unread, Unread{namespaceName(ns), "this token may list only a part"})
+	}
+	return nil
+}
+
+func (r *Reader) oldVersions(ctx context.Context, secret Version) ([]Version, error) {
+	history, err := r.Client.History(ctx, secret.Path, nil)
+	return lists.FilterMap(history.Versions, func(v dsv.Version) (Version, bool) {
+		return Version{Path: secret.Path, Number: v.Version}, v.State != dsv.VersionCurrent && v.State != dsv.VersionDestroyed
+	}), err
+}
+
+// get reads the live version if v has no number.
+func (r *Reader) get(ctx context.Context, v Version) ([]Version, error) {
+	found, err := r.Client.Get(ctx, v.Path, &dsv.ReadOptions{Version: v.Number})
+	if err != nil {
+		return nil, err
+	}
+	mark := notsecret.Of(found.Labels)
+	return []Version{{Path: v.Path, Number: found.Version, Live: found.State == dsv.VersionCurrent, Value: found.Value, Mark: mark}}, nil
+}
+
+// collect calls fetch for each version, and joins the results in order.
+// It stops early only after an error that all other calls would get too.
+func (r *Reader) collect(ctx context.Context, all []Version, fetch func(context.Context, Version) ([]Version, error)) ([]Version, error) {
+	answers := make([][]Version, len(all))
+	errs := make([]error, len(all))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(8)
+	for i, v := range all {
+		group.Go(func() error {
+			answers[i], errs[i] = fetch(ctx, v)
+			if dsv.KindOf(errs[i]) == dsv.KindUnauthenticated || dsv.CodeOf(errs[i]) == client.CodeUnreachable {
+				return errs[i]
+			}
+			return ctx.Err()
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for i, err := range errs {
+		if err != nil {
+			r.Unread = append(r.Unread, Unread{versionName(all[i].Path.String(), all[i].Number), err.Error()})
+		}
+	}
+	return slices.Concat(answers...), nil
+}
+
+func versionName(secret string, number uint64) string {
+	if number == 0 {
+		return secret
+	}
+	return fmt.Sprintf("%s@%d", secret, number)
+}

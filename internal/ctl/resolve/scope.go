@@ -1,0 +1,151 @@
+// Package resolve looks up the secret() and enc() references of a template in a cluster. A template is a .env [File],
+// or any other text with a [Scope]. The node gets the references alone, and never the text around them.
+package resolve
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/ctl/notsecret"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+)
+
+// Options say where and when references are looked up.
+type Options struct {
+	Namespace   func() (dsv.Namespace, error) // for references that name none; it is called only if there is one
+	Check       func(dsv.Namespace) error     // if set, it may refuse a namespace that a reference names
+	Fallbacks   []dsv.Namespace               // for keys that the namespace lacks; later ones win
+	At          time.Time                     // zero for now
+	Consistency dsv.Consistency
+	Update      bool // an enc() may give a secret a new version
+
+	// Pinned says that a program is to get what it got at the time At. So a secret that was moved to its name since then
+	// does not count, and one that dsvctl rotate renews has its current value.
+	Pinned bool
+}
+
+// Scope says where and when the references of a template are looked up, and holds what was found.
+type Scope struct {
+	Options
+	Name      string        // of the template
+	Generated bool          // dsvctl generated the template from the names in its namespaces
+	NS        dsv.Namespace // for references that name no namespace; zero if all name one
+
+	InUse     Sources          // of the values that a watcher has passed on; see checkInUse
+	Unchanged map[dsv.Key]bool // the keys whose enc() will not be written, and so overrides no layer
+
+	WithMarks bool // also find out which values are marked as no secret; see [Scope.Mark]
+
+	// Unused has the layers that the last read has found never to have had a secret.
+	Unused []dsv.Namespace
+
+	overlays  []overlay                  // see [File.Combine]
+	rotated   map[relativeVersion]uint64 // see findRotated
+	keyLayers map[dsv.Key]dsv.Namespace  // of the keys that come from a fallback
+	unchecked []dsv.Namespace            // see warnOfUnchecked
+	known     map[string]dsv.Secret      // values that were read or are to be stored; see dotenv.Lookup
+	marks     map[string]notsecret.Mark  // as in Answer
+
+	absent    []string            // as in Answer
+	previewed map[dsv.Key]*uint64 // the versions that [File.Preview] has seen
+}
+
+// NewScope returns the scope of a template with these references.
+func NewScope(name string, refs []dotenv.Ref, o Options) (s Scope, err error) {
+	s = Scope{Options: o, Name: name, known: map[string]dsv.Secret{}}
+	for _, r := range refs {
+		if o.Check == nil || r.NS.IsZero() {
+			continue
+		}
+		if err := o.Check(r.NS); err != nil {
+			return s, err
+		}
+	}
+	if slices.ContainsFunc(refs, func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
+		s.NS, err = o.Namespace()
+	}
+	return s, err
+}
+
+// Lookup finds the value of a reference.
+func (s *Scope) Lookup(r dotenv.Ref) (dsv.Secret, bool) {
+	return dotenv.Lookup(s.NS, s.At, s.known)(s.withLayer(r))
+}
+
+// Namespaces lists the namespaces in which a change can affect refs.
+func (s *Scope) Namespaces(refs []dotenv.Ref) []dsv.Namespace {
+	namespaces := map[dsv.Namespace]bool{}
+	for _, r := range refs {
+		namespaces[r.NS] = true
+	}
+	for _, ns := range s.layers() {
+		namespaces[ns] = namespaces[ns] || namespaces[dsv.Namespace{}]
+	}
+	maps.DeleteFunc(namespaces, func(ns dsv.Namespace, used bool) bool { return ns.IsZero() || !used })
+	return slices.Collect(maps.Keys(namespaces))
+}
+
+// Secrets lists the secrets that refs may stand for, in any layer.
+func (s *Scope) Secrets(refs []dotenv.Ref) (paths []dsv.Path) {
+	for _, r := range refs {
+		namespaces := []dsv.Namespace{r.NS}
+		if r.NS.IsZero() {
+			namespaces = s.layers()
+		}
+		for _, ns := range namespaces {
+			paths = append(paths, dsv.Path{NS: ns, Key: r.Key})
+		}
+	}
+	return paths
+}
+
+// Known returns the values that were read or are to be stored, by the ID of their references.
+func (s *Scope) Known() iter.Seq2[string, dsv.Secret] { return maps.All(s.known) }
+
+// AddPlanned makes Lookup find the values that a plan is about to store.
+func (s *Scope) AddPlanned(plan dotenv.Plan) {
+	for _, st := range plan.Stores {
+		s.known[dotenv.Ref{NS: s.NS, Key: st.Key}.ID()] = st.Value
+	}
+}
+
+// Wipe wipes and forgets the values that were read.
+func (s *Scope) Wipe() {
+	for _, value := range s.known {
+		value.Wipe()
+	}
+	clear(s.known)
+}
+
+// lacksField reports whether the secret of r was read, and does not have the field of r.
+func (s *Scope) lacksField(r dotenv.Ref) bool {
+	r = r.In(s.NS, s.At)
+	_, read := s.known[r.ID()]
+	_, found := s.known[r.ValueID()]
+	return read && !found
+}
+
+// Refuse returns the error for the faults of the template. If it has none, but a file that overrides it does, the error
+// is that of the first such file.
+func (s *Scope) Refuse(faults []dsv.Fault) error {
+	if len(faults) > 0 && len(s.overlays) > 0 {
+		first := slices.MinFunc(faults, func(a, b dsv.Fault) int { return a.Line - b.Line })
+		o := s.overlayAt(first.Line)
+		faults = slices.DeleteFunc(slices.Clone(faults), func(f dsv.Fault) bool { return s.overlayAt(f.Line) != o })
+		if o != nil {
+			for i := range faults {
+				faults[i].Line -= o.offset
+			}
+			return dotenv.Refusal(o.name, faults)
+		}
+	}
+	for i := range faults {
+		if s.Generated {
+			faults[i].Line = 0 // The user has never seen the generated template.
+		}
+	}
+	return dotenv.Refusal(s.Name, faults)
+}

@@ -1,0 +1,145 @@
+package transfer
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/ctl/outfile"
+	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/secretfile"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/request"
+)
+
+// Encode returns the secrets as one object of JSON or YAML, which [Importer.ReadFile] reads back.
+func (all Secrets) Encode(asYAML bool) ([]byte, error) {
+	values := map[string]*yaml.Node{}
+	texts := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if texts[name] = string(all[name].Reveal()); !asYAML && !utf8.ValidString(texts[name]) {
+			return nil, dsv.Invalid("", name+" is not text, which JSON cannot hold: export to YAML or to a folder")
+		}
+		values[name] = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: texts[name]}
+	}
+	text, err := json.MarshalIndent(texts, "", "  ")
+	if text = append(text, '\n'); asYAML {
+		text, err = yaml.Marshal(values)
+	}
+	return text, err
+}
+
+// EncodeWithAttributes is like Encode for YAML, but also writes the attributes of each secret.
+func (all Secrets) EncodeWithAttributes(attrs map[string]Attributes) (text []byte) {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		text = secretfile.AppendYAML(text, name, all[name].Reveal(), attrs[name])
+	}
+	return text
+}
+
+// EncodeEnv returns the secrets as variables in a dialect. It refuses names and values that the dialect cannot hold.
+func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
+	names := slices.Sorted(maps.Keys(all))
+	var template []byte
+	for _, name := range names {
+		template = append(template, name+"=secret("+name+")\n"...)
+	}
+	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
+		value, found := all[r.Key.String()]
+		return value, found
+	}
+	var text []byte
+	file, faults := dotenv.Parse(template)
+	for i := range faults {
+		faults[i].Detail = "cannot be the name of a variable"
+	}
+	if len(faults) == 0 {
+		text, faults = dotenv.Render(file, lookup, to)
+	}
+	if len(faults) == 0 {
+		return text, nil
+	}
+	for i, f := range faults { // The user has never seen this template, so the faults name the secret and no line.
+		if 0 < f.Line && f.Line <= len(names) {
+			faults[i].Name = names[f.Line-1]
+		}
+		faults[i].Line = 0
+	}
+	const detail = "nothing was exported: leave these out with --except, or choose another --format"
+	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
+}
+
+// EncodeShellExport is EncodeEnv for a shell, with a last line that exports all names to the programs that it starts.
+func (all Secrets) EncodeShellExport() ([]byte, error) {
+	text, err := all.EncodeEnv(shell())
+	if err != nil || len(all) == 0 {
+		return text, err
+	}
+	defer clear(text)
+	return slices.Concat(text, []byte("export "+strings.Join(slices.Sorted(maps.Keys(all)), " ")+"\n")), nil
+}
+
+// CountDated counts the secrets whose expiry or due date an export of only the values would lose.
+func (all Secrets) CountDated(attrs map[string]Attributes) (count int) {
+	for name, value := range all {
+		with := attrs[name]
+		ownExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0
+		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(request.CertificateExpiry(value).Time) {
+			count++
+		}
+	}
+	return count
+}
+
+// CountJSONObjects counts the secrets that are marked as JSON objects. An export of only the values loses that mark.
+func (all Secrets) CountJSONObjects(attrs map[string]Attributes) (count int) {
+	for name := range all {
+		if attrs[name].JSON {
+			count++
+		}
+	}
+	return count
+}
+
+// WriteFolder creates dir with a file for each secret. It writes all files or none.
+func (all Secrets) WriteFolder(dir string, note output.NoteFunc) error {
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		path := strings.Split(strings.Replace(name, ":", "/", 1), "/")
+		if slices.ContainsFunc(path, outfile.IsReserved) {
+			return dsv.Invalid("", name+" cannot be the name of a file on this system: export to a file")
+		}
+		for i := 1; i < len(path); i++ {
+			if _, clash := all[fieldName(path[:i])]; clash {
+				return dsv.Invalid("", fieldName(path[:i])+" is a secret and a namespace, and a folder can hold only one of that name: export to a file")
+			}
+		}
+	}
+	temp, err := disk.MkdirPrivate(filepath.Dir(dir), ".dsv-export-")
+	if err != nil {
+		return outfile.WriteError(dir, err)
+	}
+	defer disk.RemoveAll(temp)
+	for name, v := range all {
+		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
+		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") ||
+			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs commands from a config file in .git or beside a HEAD file.
+			return dsv.Invalid("", name+" would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
+		}
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return outfile.WriteError(filepath.Join(dir, name), err)
+		}
+		if err := os.WriteFile(file, v.Reveal(), 0o600); err != nil {
+			return outfile.WriteError(filepath.Join(dir, name), err)
+		}
+	}
+	note("exporting %s", output.Pluralize(len(all), "secret"))
+	return outfile.WriteError(dir, os.Rename(temp, dir))
+}

@@ -1,0 +1,108 @@
+package v1_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/api"
+	v1 "github.com/dsvault/dsv/internal/node/api/v1"
+	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/tests/kit/apitest"
+)
+
+// impatient does not wait for changes. It derives the key of its one token only once: that takes longer than a request.
+type impatient struct {
+	*apitest.Gateway
+	token   dsv.Secret
+	session gateway.Session
+}
+
+func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*gateway.Session, error) {
+	if token.Equal(c.token) {
+		return &c.session, nil
+	}
+	return c.Gateway.Authenticate(ctx, token)
+}
+
+func (impatient) Changes(context.Context, *gateway.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
+	return dsv.Changes{}, nil
+}
+
+// FuzzRequest sends any path, query, headers and body with a token that may do everything. No
+// handler panics, and each refusal is a problem whose status and code are those of the answer.
+func FuzzRequest(f *testing.F) {
+	const secret, asJSON = "/v1/ns/a/secrets/K", "Content-Type: application/json"
+	for _, s := range [][3]string{
+		{"GET " + secret + "?version=1&consistency=local", "Dsv-Min-Position: 0:1", ""},
+		{"HEAD /v1/ns/-/secrets/K?at=2026-01-31T00:00:01Z", "X-Dsv-Namespace: a", ""},
+		{"POST /v1/ns/a%2Fb/secrets/L", asJSON + "\r\nIdempotency-Key: k", `{"value":"aGk="}`},
+		{"PUT " + secret + "?upsert=true", "Content-Type: application/octet-stream\r\nIf-Match: \"1\"\r\nDsv-Requested-At: 2026-01-31T00:00:00+01:00", "x"},
+		{"DELETE " + secret, asJSON, `{"if_version":1}`},
+		{"POST " + secret + "/undelete", asJSON, `{"if_version":0}`},
+		{"POST " + secret + "/destroy", asJSON, `{"versions":[1]}`},
+		{"GET " + secret + "/versions", "X-Request-Id: r", ""},
+		{"GET " + secret + "/shards", "Accept: */*", ""},
+		{"POST /v1/ns/a/batch", asJSON, `{"operations":[{"key":"L","op":"create","text":"x"},{"key":"K","op":"destroy","all":true}]}`},
+		{"POST /v1/ns/a/batch", asJSON, `{"operations":[{"key":"K","op":"get","version":1}]}`},
+		{"POST /v1/ns/a/env?update=true&dry_run=false&answer=values&dialect=sh", asJSON, `{"text":"A=enc(A)\nB=secret(K)\n","values":{"A":{"text":"x","if_version":0}}}`},
+		{"GET /v1/ns/a/secrets?prefix=K&after=A&limit=1&deleted=true", "Accept: */*", ""},
+		{"GET /v1/ns?below=a&after=a&limit=5", "Accept: */*", ""},
+		{"GET /v1/ns/a/watch?from=0:0&prefix=K", "Accept: application/json\r\nLast-Event-Id: 0:0", ""},
+		{"GET /v1/operations/AAMAAAAAAAAAAQAAAAAAAAAAAAAAAAAAAAA", "Accept: */*", ""},
+		{"GET /v1/tokens?after=0123456789abcdef", "Accept: */*", ""},
+		{"POST /v1/settings", asJSON, `{"author":"fedcba9876543210","id":"0123456789abcdef","revision":2,"signature":"AAAA","type":"token"}`},
+		{"PUT /v1/keepers", asJSON + "\r\nDsv-Signature: a.AAAA", `{"keepers":[{"addr":"k:1","keeper":"k1"}],"threshold":2}`},
+	} {
+		f.Add(s[0], s[1], s[2])
+	}
+	c := apitest.New()
+	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
+	session, err := c.Authenticate(f.Context(), token)
+	if err != nil {
+		f.Fatal(err)
+	}
+	var gw *api.Gateway
+	s := api.New(api.Config{State: func() (*api.Gateway, string) { return gw, "" }, Log: slog.New(slog.DiscardHandler),
+		Protocols: []api.Protocol{v1.Protocol{}},
+		Checks:    func(string) []api.Check { return nil },
+		Metrics:   func(api.AddMetric) {},
+		MaxValue:  1000, MaxInFlight: 10, RequestTimeout: time.Second})
+	s.Drain() // so a stream of events ends
+	f.Fuzz(func(t *testing.T, line, headers, body string) {
+		gw = apitest.Parts(impatient{apitest.New(), token, *session})
+		send := func(line, headers, body string) *httptest.ResponseRecorder {
+			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token.Reveal(), len(body), headers, body)
+			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
+			if err != nil {
+				t.Skip("net/http refuses it")
+			}
+			w := httptest.NewRecorder()
+			s.Handler().ServeHTTP(w, r)
+			return w
+		}
+		if w := send("POST "+secret, asJSON, `{"text":"one"}`); w.Code != http.StatusCreated {
+			t.Fatalf("%d %s", w.Code, w.Body)
+		}
+		w := send(line, headers, body)
+		if w.Code == http.StatusInternalServerError {
+			t.Fatal(w.Body)
+		}
+		if w.Code < 400 || strings.HasPrefix(line, "HEAD ") {
+			return
+		}
+		var p dsv.Problem
+		if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || p.Status != w.Code || string(p.Code) != w.Header().Get("Dsv-Code") {
+			t.Fatalf("%d %v %s", w.Code, w.Header(), w.Body)
+		}
+	})
+}

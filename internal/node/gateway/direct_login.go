@@ -1,0 +1,56 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/login"
+	"github.com/dsvault/dsv/internal/protocol/e2e"
+)
+
+// DirectLogin serves the steps of an end-to-end login. A step that completes the login or fails is noted in the
+// request's audit record.
+type DirectLogin struct {
+	server *EndToEnd
+	steps  login.Direct
+}
+
+// DirectLogin returns the login steps for an end-to-end client that has no token yet.
+func (e *EndToEnd) DirectLogin(d *DirectRequest, address string) (DirectLogin, error) {
+	d.ConfigSum = e.partitions.Config().Sum
+	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
+}
+
+// Keys is [login.Direct.Keys].
+func (l DirectLogin) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
+	keys, err := l.steps.Keys(ctx, q)
+	return keys, l.auditFailure(ctx, dsv.Login{}, err)
+}
+
+// Terms is [login.Direct.Terms].
+func (l DirectLogin) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) {
+	terms, err := l.steps.Terms(ctx, q)
+	return terms, l.auditFailure(ctx, terms.Login, err)
+}
+
+// Endorse is [login.Direct.Endorse].
+func (l DirectLogin) Endorse(ctx context.Context, q e2e.Login) ([]byte, error) {
+	signature, described, err := l.steps.Endorse(ctx, q)
+	if err != nil {
+		return nil, l.auditFailure(ctx, described, err)
+	}
+	auditLogin(ctx, "jwt", described, nil)
+	return signature, nil
+}
+
+// auditFailure notes the error of a step in the audit record, and returns the error for the client. It returns nil for
+// nil.
+func (l DirectLogin) auditFailure(ctx context.Context, known dsv.Login, err error) error {
+	if err == nil {
+		return nil
+	}
+	auditLogin(ctx, "jwt", known, err)
+	return cmp.Or(l.server.health.Refusal(health.TokensUnread), err)
+}

@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/protocol/proof"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Endorse signs the public part of a pass with the key of this store.
+func (id *StoreIdentity) Endorse(pass []byte) []byte {
+	return proof.Sign(id.keys.Sign, proof.Pass, id.clusterID, pass)
+}
+
+// EndorseRenewal signs a token's accessor and new expiry with the key of this store.
+func (id *StoreIdentity) EndorseRenewal(renewal []byte) []byte {
+	return proof.Sign(id.keys.Sign, proof.Renewal, id.clusterID, renewal)
+}
+
+// SettledStores returns the store of each member that has the same active store in all partitions. Partitions that
+// have stopped learn of no new store, and are left out unless all have stopped.
+func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
+	running := slices.DeleteFunc(slices.Clone(ps.data), (*partitionState).stopped)
+	if len(running) == 0 {
+		running = ps.data
+	}
+	settled := map[dsv.NodeID]dsv.StoreID{}
+	for _, member := range ps.Config().Members {
+		id := ps.StoreOf(running[0].id, member).ID
+		differs := func(p *partitionState) bool { return !ps.IsActiveStore(p.id, member, id) }
+		if !slices.ContainsFunc(running, differs) {
+			settled[member] = id
+		}
+	}
+	return settled
+}
+
+// PutLocal durably writes rows that belong to this node alone, and are not derived from the log.
+func (db *Database) PutLocal(ctx context.Context, rows ...store.Row) error {
+	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		for _, row := range rows {
+			if err := tx.Put(row.Key, row.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// DeleteLocal removes rows that PutLocal wrote, even on a full disk. A power cut may bring them back.
+func (db *Database) DeleteLocal(ctx context.Context, keys ...[]byte) error {
+	return db.transact(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+		for _, key := range keys {
+			if _, err := tx.Delete(key); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,316 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/wire"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
+)
+
+const (
+	// catchUpTimeout is the longest that a request waits for records that this node has yet to apply.
+	catchUpTimeout = 500 * time.Millisecond
+	// opBytes is what a staged operation is charged besides its shard, because it takes memory until it is decided.
+	opBytes = 300
+	// abortWindow is how long after its PREPARE a transaction may be aborted. A gateway gives up within seconds.
+	// Without the limit, an attacker who compromises the gateway later could destroy an acknowledged write at holders
+	// that have not read its COMMIT.
+	abortWindow = time.Minute
+)
+
+// Errors of Prepare, Fetch, HelpRepair and Abort.
+var (
+	ErrNotHolder       = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
+	ErrNotGateway      = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
+	ErrEpoch           = dsv.E(dsv.KindUnavailable, "epoch", "the cluster's configuration has changed; try again")
+	ErrTooLate         = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
+	ErrPrepareMismatch = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
+
+	ErrNotJoined = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		"a node is still starting, or has no store: try again, or ask dsvctl status")
+	ErrTooEarly = dsv.E(dsv.KindUnavailable, "clock_ahead",
+		"this node is more than 10 s behind in reading the log; try again")
+	ErrUnknownVersion = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+		"this node has not yet read about a version that is to be destroyed; try again")
+
+	ErrOverdue = &dsv.Error{
+		Kind: dsv.KindUnavailable,
+		Code: "overdue",
+		Detail: "the log has not decided an earlier write to this secret: " +
+			"try again, or ask dsvctl status at a node that holds it",
+		RetryAfter: time.Second,
+	}
+	ErrStagedFull = &dsv.Error{
+		Kind:       dsv.KindTooMany,
+		Code:       dsv.CodeTooMany,
+		Detail:     "this node has too many undecided writes; try again",
+		RetryAfter: time.Second,
+	}
+)
+
+// PrepareRequest asks a holder to store its part of one transaction durably.
+type PrepareRequest struct {
+	*meta.Prepare
+	From   dsv.NodeID // the node that asks
+	Shards [][]byte   // one for each operation; empty where the operation writes no value
+
+	// EndToEnd means that the request comes from an end-to-end client, on a connection of its own. No message from a
+	// node can set it.
+	EndToEnd bool
+	// Account identifies that client, and is stored as the transaction's gateway instead of From. So the staged bytes
+	// count against its quota, and since no node has such a name, nobody can abort the transaction.
+	Account string
+}
+
+// DecodePrepare decodes a PREPARE, and refuses one that the log would never accept.
+func (s *Shards) DecodePrepare(b []byte) (*meta.Prepare, error) {
+	refuse := func(why string) error {
+		return dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
+			"the cluster does not accept this request: "+why+"; nothing took effect")
+	}
+	fewElements := len(b) <= meta.MaxElements || wire.Few(b, (*metapb.Prepare)(nil), meta.MaxElements)
+	if len(b) > meta.MaxRecord || !fewElements {
+		return nil, refuse(meta.VoidOps)
+	}
+	p := meta.DecodePrepare(b)
+	if void := p.Void(meta.Config{Q: s.quorum, Partitions: len(s.staged), Level: meta.Level}); void != "" {
+		return nil, refuse(void)
+	}
+	return p, nil
+}
+
+// Prepare is a holder's side of the first phase of a write: it stages this node's part of a transaction. When that is
+// durable, it returns an acknowledgement that this store has signed. It can be repeated. For a transaction that has
+// committed already, it stores the late shards and returns no acknowledgement.
+//
+// The caller must have authorized the request.
+func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, error) {
+	s.signer.begin()
+	durable, err := s.checkAndStore(ctx, q)
+	if durable {
+		// This waits only while a holder change is unconfirmed. It comes after the write: reads must see the staged
+		// transaction before this store applies another holder change.
+		err = s.holderChanges.await(ctx, q.Tx.Partition)
+	}
+	if durable && hook.FailPoint(hook.BeforeSignature) {
+		err = hook.ErrDropped
+	}
+	if err != nil || !durable {
+		s.signer.cancel()
+		return nil, err
+	}
+	ack := s.signer.acknowledge(q.Digest)
+	if hook.FailPoint(hook.AfterSignature) {
+		return nil, hook.ErrDropped
+	}
+	return ack, nil
+}
+
+// VerifyAck reports whether an acknowledgement of the PREPARE with this digest is validly signed.
+func (s *Shards) VerifyAck(a *metapb.Ack, prepare [32]byte) bool {
+	root, ok := meta.RootOf(a, prepare)
+	return ok && s.roots.verify(root)
+}
+
+// checkedPrepare is a request that has passed checkPrepare, with the rows to store for it.
+type checkedPrepare struct {
+	PrepareRequest
+	rank   int
+	staged *state.Staged
+	rows   []store.Row
+
+	skipped error // why storePrepares has not written the rows
+}
+
+// checkAndStore stages a request, and reports whether its rows are on the disk. It returns false without an error if
+// the transaction has committed already, and so needs no acknowledgement.
+func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
+	checked, err := s.checkPrepare(ctx, q, nil)
+	if err != nil {
+		return false, err
+	}
+	if err := s.storePrepares(ctx, checked); err != nil {
+		return false, err
+	}
+	switch checked.skipped {
+	case errAlreadyCommitted:
+		return false, nil
+	case errAlreadyStaged: // Its rows may not be on the disk yet.
+		err = s.db.sync(ctx)
+	default:
+		err = checked.skipped
+	}
+	return err == nil, err
+}
+
+// checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
+// does not wait for any record. passed has the earlier requests of the same group that were accepted.
+func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*checkedPrepare) (*checkedPrepare, error) {
+	if string(q.From) != q.Msg.GetGateway() || !q.Tx.Of(q.From) {
+		return nil, ErrNotGateway
+	}
+	p := q.Tx.Partition
+	// A holder need not apply the log to store a shard, so CanWrite would refuse too much.
+	if err := s.health.CanRead(p); err != nil {
+		return nil, err
+	}
+	if err := s.health.Refusal(health.DiskHangs); err != nil {
+		return nil, err
+	}
+	rank, err := s.partitions.Rank(q.NS)
+	if err != nil {
+		return nil, err
+	}
+	// A write to a log that this node has left may be missing in the next log.
+	if !s.identity.joined(p) || s.log.GoneTopics() != "" {
+		return nil, ErrNotJoined
+	}
+
+	s.catchUp(ctx, q)
+	conf := s.partitions.ConfigOf(p)
+	if q.Msg.GetEpoch() != conf.Epoch {
+		return nil, ErrEpoch
+	}
+	if err := s.checkProtection(q, conf); err != nil {
+		return nil, err
+	}
+	if err := s.checkLock(ctx, q, conf.Level); err != nil {
+		return nil, err
+	}
+	if s.lacksVersion(q) {
+		return nil, ErrUnknownVersion
+	}
+	if !slices.ContainsFunc(passed, q.sharesLimitsCheck) {
+		if err := s.checkLimits(ctx, q, conf.Level); err != nil {
+			return nil, err
+		}
+	}
+	staged, rows, err := s.stageRows(q, rank, conf.Level)
+	if err != nil {
+		return nil, err
+	}
+	return &checkedPrepare{PrepareRequest: q, rank: rank, staged: staged, rows: rows}, nil
+}
+
+// catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
+// request can arrive before them.
+func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
+	p := s.partitions.get(q.Tx.Partition)
+	deadline := time.Now().Add(catchUpTimeout)
+	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.partitions.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
+		wait, cancel := context.WithDeadline(ctx, deadline)
+		err := s.partitions.await(wait, p, p.currentHead().Offset+1)
+		cancel()
+		if err != nil {
+			return
+		}
+	}
+}
+
+// tooEarly reports whether a transaction began too far ahead of the log's clock here.
+func (s *Shards) tooEarly(t dsv.TxID) bool {
+	return t.T0 > s.partitions.EstimateE(t.Partition)+meta.MaxSkew
+}
+
+// lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its gateway may read a
+// forged log, and in the true log a later write would get that version's number.
+func (s *Shards) lacksVersion(q PrepareRequest) bool {
+	for i, o := range q.Msg.GetOps() {
+		if o.KnownVersion == nil {
+			continue
+		}
+		path := q.Path(i)
+		if o.GetKnownVersion() > s.LastVersion(path) {
+			return true
+		}
+	}
+	return false
+}
+
+// stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
+// the transaction.
+func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
+	ops := q.Msg.GetOps()
+	if len(q.Shards) != len(ops) {
+		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
+	}
+	staged := &state.Staged{
+		Gateway:     cmp.Or(q.Account, string(q.From)),
+		Prepare:     q.Digest[:],
+		Namespace:   q.NS.String(),
+		Bytes:       uint32(len(ops)) * opBytes,
+		SinceUs:     time.Now().UnixMicro(),
+		MaxVersions: q.Msg.GetInherited().GetMaxVersions(),
+	}
+	rows := make([]store.Row, 0, 1+len(ops))
+	for i, o := range ops {
+		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
+		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
+			return nil, nil, dsv.Invalid("known_version", "is missing")
+		}
+		staged.Ops = append(staged.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
+		if !meta.HasShards(o.GetKind()) {
+			continue
+		}
+		set := dsv.ShareSet{Tx: q.Tx, Op: uint16(i)}
+		if err := shard.Check(s.quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
+			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
+		}
+		parsed, _ := shard.Parse(q.Shards[i])            // Check has parsed it too.
+		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
+			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
+		}
+		if parsed.Hash == shard.BLAKE3 && level < meta.BLAKE3Level { // After a rollback, nobody could read it.
+			return nil, nil, dsv.Invalid("shard", "has a BLAKE3 digest, which needs format level 6")
+		}
+		row := s.cipher.Seal(q.Path(i), set, rank, q.Shards[i])
+		staged.Bytes += uint32(len(row))
+		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
+	}
+	return staged, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(staged)}), nil
+}
+
+// Abort removes the shards of a transaction for which its gateway, from, has handed no COMMIT to the log and never
+// will. Reads still name the transaction until it expires, because a compromised gateway could commit it all the same.
+func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
+	if int(t.Partition) >= len(s.staged) {
+		return dsv.Invalid("txid", "names a partition that does not exist")
+	}
+	if !t.Of(from) {
+		return ErrNotGateway
+	}
+	if hook.FailPoint(hook.BeforeUnstage) {
+		return nil
+	}
+	defer s.latch.lock(t)()
+	return s.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+		st, err := state.ReadStaged(tx, t)
+		if err != nil || st == nil || st.Aborted { // It is decided, was never here, or is aborted already.
+			return err
+		}
+		if time.Since(time.UnixMicro(st.SinceUs)).Abs() > abortWindow {
+			return nil // It is left to expire.
+		}
+		if st.Gateway != string(from) {
+			return ErrNotGateway
+		}
+		if err := dropStagedShards(tx, t, st, out); err != nil {
+			return err
+		}
+		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
+		out.freed = append(out.freed, freedQuota{st.Gateway, st.Bytes - left})
+		st.Bytes = left
+		st.Aborted = true
+		return tx.Put(state.StagedKey(t), wire.Marshal(st))
+	})
+}

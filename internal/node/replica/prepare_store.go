@@ -1,0 +1,161 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
+)
+
+// These reasons to skip a request are not refusals, and do not leave the package.
+var (
+	errAlreadyCommitted = errors.New("replica: the transaction has committed already")
+	errAlreadyStaged    = errors.New("replica: the transaction is staged already")
+)
+
+// storePrepares durably writes, in one transaction, the requests that are new and within the quota. It sets skipped on
+// all others. It also stores the late shards of transactions that have committed already. The transactions must be
+// distinct. After an error, no request may be acknowledged.
+func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) error {
+	defer s.latch.lock(lists.Map(batch, func(q *checkedPrepare) dsv.TxID { return q.Tx })...)()
+	late, err := s.skipKnown(batch)
+	if err != nil {
+		return err
+	}
+	if len(late) > 0 {
+		if err := s.StoreRepaired(ctx, late); err != nil {
+			return err
+		}
+	}
+	var reserved []*checkedPrepare
+	for _, q := range batch {
+		if q.skipped == nil {
+			q.skipped = s.reserve(q)
+		}
+		if q.skipped == nil {
+			reserved = append(reserved, q)
+		}
+	}
+	if len(reserved) == 0 {
+		return nil
+	}
+	return s.writePrepares(ctx, reserved...)
+}
+
+// skipKnown sets skipped on the requests whose transaction is decided or staged already, and returns the shards of
+// those that have committed. The caller holds their latches.
+func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
+	err := s.db.View(func(tx store.Txn) error {
+		for _, q := range batch {
+			status, earlier, err := s.lookupOutcomeAndStaged(tx, q.Tx)
+			switch {
+			case err != nil:
+				return err
+			case status.State == meta.TxCommitted:
+				shards, err := s.lateShards(tx, q, status) // What is left out gets repaired.
+				late = append(late, shards...)
+				q.skipped = cmp.Or(err, errAlreadyCommitted)
+			case status.State != meta.TxNone, earlier != nil && earlier.Aborted:
+				q.skipped = ErrTooLate
+			case earlier != nil && [32]byte(earlier.Prepare) != q.Digest:
+				q.skipped = ErrPrepareMismatch
+			case earlier != nil:
+				q.skipped = errAlreadyStaged
+			}
+		}
+		return nil
+	})
+	return late, err
+}
+
+// lookupOutcomeAndStaged returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
+func (s *Shards) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+	status, err := meta.LookupTx(tx, t)
+	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
+		return status, nil, err
+	}
+	staged, err := state.ReadStaged(tx, t)
+	return status, staged, err
+}
+
+// reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
+// writePrepares.
+func (s *Shards) reserve(q *checkedPrepare) error {
+	if s.tooEarly(q.Tx) {
+		return ErrTooEarly
+	}
+	paths, err := state.ChangedBy(q.staged)
+	if err != nil {
+		return err
+	}
+	index := s.staged[q.Tx.Partition]
+	// A KEEP changes no path, but it acknowledges a value that the overdue write would replace.
+	if slices.ContainsFunc(paths, index.blocked) || index.blocked(q.Path(0)) {
+		return ErrOverdue
+	}
+	size := int64(q.staged.Bytes)
+	if !s.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxStaged-size) {
+		return ErrStagedFull
+	}
+	index.beginWrite(q.Tx, q.staged, paths, time.Now())
+	return nil
+}
+
+// writePrepares durably stores the rows of all requests, or of none.
+func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) error {
+	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+		if hook.FailPoint(hook.BeforeStore) {
+			return hook.ErrDropped
+		}
+		for _, q := range batch {
+			for _, row := range q.rows {
+				if err := tx.Put(row.Key, row.Value); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+	for _, q := range batch {
+		s.staged[q.Tx.Partition].endWrite(q.Tx, err == nil)
+		if err != nil {
+			s.counts.stagedBytes.Release(q.staged.Gateway, int64(q.staged.Bytes))
+			continue
+		}
+		s.counts.staged.Add(1)
+		s.counts.shards.Add(int64(len(q.rows) - 1))
+	}
+	return err
+}
+
+// lateShards returns the shards to store of a request that came after its COMMIT.
+func (s *Shards) lateShards(tx store.Txn, q *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
+	for i, b := range q.Shards {
+		// The caller was authorized to write only where an operation has shards, and the request may have
+		// another PREPARE than the one that committed.
+		if !meta.HasShards(q.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) {
+			continue
+		}
+		v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, q.Path(i), status.Results[i].Version)
+		if err != nil {
+			return nil, err
+		}
+		if !ok || v.Destroyed {
+			continue
+		}
+		if err := shard.Check(s.quorum, b, v.ShareSet, q.rank, v.Digests[q.rank]); err != nil {
+			return nil, err
+		}
+		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})
+	}
+	return late, nil
+}

@@ -1,0 +1,124 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/replica"
+)
+
+// addLog adds the log and its partitions to the status, and to self how far this node has applied them.
+func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats, self *dsv.MemberStatus) {
+	log := r.Log
+	ends := r.fetchEndOffsets(ctx)
+	latest := r.Partitions.Tokens().LatestChangeMicros()
+	for _, p := range partitions {
+		latest = max(latest, p.Head.T)
+		r.addPartition(p, ends, self)
+	}
+	self.Lag += max(0, ends[commitlog.Control]-1-r.Partitions.Applied(commitlog.Control))
+
+	if lead := r.Clock.ClockAhead(latest); lead > 0 {
+		r.add(health.LogClockAhead.Newf("a broker has dated the log %v ahead of the nodes' clocks. If that exceeds a minute, "+
+			"the nodes refuse requests that depend on the time, such as expiries and rollbacks", lead.Round(time.Second)))
+	}
+	if r.effort > fromMemory && r.hasBacklog(ctx, ends) {
+		r.add(health.Lagging.Newf("this node is behind in reading the log, Kafka is slow, or a topic is gone, " +
+			"so writes and revocations wait. Ask again in ten seconds"))
+	}
+	if wrong := r.inspectTopics(ctx); wrong != "" {
+		r.add(health.TopicsChanged.Because(errors.New(wrong)))
+	}
+	if ids := log.OutOfSync(); len(ids) > 0 {
+		r.add(health.BrokersOutOfSync.Newf("the Kafka brokers with the ids %v are down or out of sync. "+
+			"Writes may stop if one more fails, so do not stop another broker now", ids))
+	}
+
+	r.st.Log.Disks = log.Disks()
+	r.add(lists.Map(r.st.Log.Disks, brokerDiskLow)...)
+
+	stats := log.Stats()
+	r.st.Log.Available = !log.Down()
+	r.st.Log.RestsOnService = lists.Map(log.Reliances(), commitlog.Reliance.String)
+	r.st.Log.Good = stats.Healthy
+	r.st.Log.OldestWait = dsv.MillisOf(stats.Oldest)
+	r.st.Log.Brokers = append(r.st.Log.Brokers, stats.Brokers...)
+}
+
+func (r *report) addPartition(p replica.PartitionStats, ends map[dsv.Partition]int64, self *dsv.MemberStatus) {
+	ps := dsv.PartitionStatus{
+		Partition: p.Partition,
+		Begin:     p.Begin,
+		Applied:   p.Head.Offset,
+		End:       -1,
+		T:         dsv.TimeOf(p.Head.T),
+		Diverged:  p.Stop.Detail,
+		Pending:   p.Staged,
+	}
+	if end, ok := ends[p.Partition]; ok {
+		ps.End = end
+		self.Lag += max(0, end-1-p.Head.Offset)
+	}
+	if p.DigestAt > 0 {
+		ps.Digest = fmt.Sprintf("%d:%x", p.DigestAt, p.Digest[:8])
+	}
+	if hook.ShowNewestDigest() {
+		ps.Digest = fmt.Sprintf("%d:%x", p.Head.Offset, p.Head.Digest[:8])
+	}
+	if p.Stop.Stopped() {
+		self.Stopped = append(self.Stopped, p.Partition)
+	}
+	self.Position += p.Head.Offset + 1
+	r.st.Log.Void += p.Head.Void
+	r.st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
+	r.st.Partitions = append(r.st.Partitions, ps)
+}
+
+// fetchEndOffsets returns the end offsets of the partitions for which Kafka responds in time.
+func (r *report) fetchEndOffsets(ctx context.Context) map[dsv.Partition]int64 {
+	if r.effort == fromMemory {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
+	defer cancel()
+	return r.Log.Ends(ctx)
+}
+
+// hasBacklog reports whether this node needs more than a quarter of the request timeout to apply the log up to ends. It
+// also returns true if an end is unknown.
+func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
+	defer cancel()
+	for _, p := range r.Log.Partitions() {
+		if r.Partitions.StopOf(p).Stopped() || r.Partitions.LogClosed(p) || r.Log.Down() {
+			continue
+		}
+		end, known := ends[p]
+		if !known {
+			return true
+		}
+		err := r.Partitions.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
+		if errors.Is(err, context.DeadlineExceeded) {
+			return true
+		}
+	}
+	return false
+}
+
+// inspectTopics returns what is wrong with the topics now, or was when Kafka last answered in time.
+func (r *report) inspectTopics(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout*3/8) // Inspect sends several requests.
+	defer cancel()
+	log := r.Log
+	if r.effort > fromMemory && !log.Down() {
+		_ = log.Inspect(ctx) // ConfigProblem has the result.
+	}
+	return log.ConfigProblem()
+}
