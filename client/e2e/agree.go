@@ -17,7 +17,7 @@ type quorumRequest struct {
 	// complete, if set, reports whether the round has everything that a successful answer needs. It can read the
 	// shards.
 	complete func(agreement) bool
-	// skipPutsBody, if set, returns the body with direct.Read.SkipPuts, for holders that cannot reach the log.
+	// skipPutsBody, if set, returns the body with e2e.Read.SkipPuts, for holders that cannot reach the log.
 	skipPutsBody func() []byte
 }
 

@@ -53,8 +53,8 @@ type Entry struct {
 	Count     uint64 // of occurrences; 0 means 1
 }
 
-// DirectClient takes the place of the gateway when a holder gives a shard to an end-to-end client. No node can have this name.
-const DirectClient dsv.NodeID = "(client)"
+// EndToEndClient takes the place of the gateway when a holder gives a shard to an end-to-end client. No node can have this name.
+const EndToEndClient dsv.NodeID = "(client)"
 
 // OutcomeOf returns the outcome of an action that has ended with err.
 func OutcomeOf(err error) dsv.Code {

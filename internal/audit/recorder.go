@@ -85,7 +85,7 @@ func (r *Recorder) record(entries []Entry) error {
 func (r *Recorder) RecordShards(entries ...Entry) error {
 	for i := range entries {
 		entries[i].Operation = dsv.AuditRead
-		entries[i].GivenTo = DirectClient
+		entries[i].GivenTo = EndToEndClient
 	}
 	return r.record(entries)
 }

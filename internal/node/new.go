@@ -109,7 +109,7 @@ func (n *Node) newAPI() *api.Server {
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
 		Protocols:      n.protocols(),
-		Direct:         n.directProtocol(),
+		EndToEnd:       n.endToEndProtocol(),
 		OtherProtocols: map[string]func(*tls.Conn, func()){
 			custodian.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.

@@ -6,7 +6,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/console"
 	"github.com/dsvault/dsv/internal/node/api"
-	"github.com/dsvault/dsv/internal/node/api/holder"
+	"github.com/dsvault/dsv/internal/node/api/e2e"
 	"github.com/dsvault/dsv/internal/node/api/ui"
 	v1 "github.com/dsvault/dsv/internal/node/api/v1"
 	"github.com/dsvault/dsv/internal/node/api/vault"
@@ -26,9 +26,9 @@ func (n *Node) protocols() []api.Protocol {
 	return protocols
 }
 
-// directProtocol returns the protocol that end-to-end clients speak.
-func (n *Node) directProtocol() api.Protocol {
-	return holder.Protocol{Protocol: v1.Protocol{}, Addresses: func() map[dsv.NodeID]string {
+// endToEndProtocol returns the protocol that end-to-end clients speak.
+func (n *Node) endToEndProtocol() api.Protocol {
+	return e2e.Protocol{Protocol: v1.Protocol{}, Addresses: func() map[dsv.NodeID]string {
 		addresses := map[dsv.NodeID]string{}
 		for _, m := range n.members.all() {
 			addresses[m.ID] = m.API

@@ -71,13 +71,13 @@ func readEnv(n *core.Node, keys []string, version uint64) error {
 }
 
 func readEndToEnd(c *core.Cluster) reader {
-	text, _ := c.GrantEndToEnd("direct", auth.Read, "app")
+	text, _ := c.GrantEndToEnd("end-to-end", auth.Read, "app")
 	token, err := auth.ParseToken(text.Reveal())
 	c.Must(err)
 	signer := c.Signer(token.Text())
 	return func(n *core.Node, keys []string, version uint64) error {
-		caller := &gateway.DirectRequest{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
-		s, err := n.Gateway.EndToEnd.AuthenticateDirect(ctx, caller, nil)
+		caller := &gateway.EndToEndRequest{Caller: signer.Name(), Key: signer.Key().Public().(ed25519.PublicKey)}
+		s, err := n.Gateway.EndToEnd.Authenticate(ctx, caller, nil)
 		if err != nil {
 			return err
 		}

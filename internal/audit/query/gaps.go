@@ -121,7 +121,7 @@ func shardGaps(gaps []gap) []gap {
 
 // markFor returns the mark for fetches at the given times that the gateway has no record of.
 func (q *Query) markFor(gateway dsv.NodeID, gaps []gap, times ...int64) string {
-	if gateway == audit.DirectClient { // There was no gateway that could have recorded them.
+	if gateway == audit.EndToEndClient { // There was no gateway that could have recorded them.
 		return ""
 	}
 	if len(q.chainsOf(gateway)) == 0 && !q.reachable(gateway) {

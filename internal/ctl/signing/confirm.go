@@ -73,11 +73,11 @@ func confirmAtMembers(ctx context.Context, a *cmdutil.App, s *auth.Setting, sign
 
 // membersClient returns an end-to-end client whose token no member knows.
 func membersClient(a *cmdutil.App) (*client.Client, error) {
-	direct := a.WithEndToEndToken()
-	direct.Settings.DropCredentials()
-	direct.Settings.Token = auth.NewToken().EndToEndText()
-	direct.Settings.CA = "" // No CA is needed here, and its file may be a pipe that was read already.
-	return direct.Client()
+	endToEnd := a.WithEndToEndToken()
+	endToEnd.Settings.DropCredentials()
+	endToEnd.Settings.Token = auth.NewToken().EndToEndText()
+	endToEnd.Settings.CA = "" // No CA is needed here, and its file may be a pipe that was read already.
+	return endToEnd.Client()
 }
 
 // confirmAtGateways sends a setting to one address after the other, until two confirm it, or two report that its item

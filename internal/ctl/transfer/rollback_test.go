@@ -41,12 +41,12 @@ func bothModes(t testing.TB, o dev.Options) map[string]*client.Client {
 	t.Setenv("DSV_FINGERPRINT", cluster.Fingerprint())
 	t.Setenv("DSV_TOKEN_FILE", "")
 	t.Setenv("DSV_TOKEN", string(cluster.EndToEndToken().Reveal()))
-	direct, err := e2e.FromEnv()
+	endToEnd, err := e2e.FromEnv()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(direct.Close)
-	return map[string]*client.Client{"plain": plain, "e2e": direct}
+	t.Cleanup(endToEnd.Close)
+	return map[string]*client.Client{"plain": plain, "e2e": endToEnd}
 }
 
 func TestRollbacks(t *testing.T) {

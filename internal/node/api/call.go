@@ -33,10 +33,10 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   memoryAccount
-	recorder *audit.Recorder        // nil with the guards Public and Retired
-	span     *tracing.Span          // nil unless the request is traced
-	direct   *gateway.DirectRequest // nil unless an end-to-end client has named its token
-	status   int                    // 0 until the response has begun
+	recorder *audit.Recorder          // nil with the guards Public and Retired
+	span     *tracing.Span            // nil unless the request is traced
+	endToEnd *gateway.EndToEndRequest // nil unless an end-to-end client has named its token
+	status   int                      // 0 until the response has begun
 }
 
 // Context returns the context for calls to the gateway. ReadBody and EndChunk replace it with one that has a new

@@ -1,10 +1,10 @@
 // Package api is the HTTPS listener of a node, and the pipeline that every request passes. It knows no wire format: a
 // [Protocol] supplies the routes, finds the token and the secret's path in a request, and writes errors. Package api/v1
-// is the native protocol, api/vault is Vault's, api/holder serves end-to-end clients, and api/ui the web console. None
+// is the native protocol, api/vault is Vault's, api/e2e serves end-to-end clients, and api/ui the web console. None
 // of them touches a store, a shard or a keeper: handlers call the parts of a [Gateway], which do the work.
 //
 // An ordinary client sends its token and its values to one node. An end-to-end client splits and combines values
-// itself, and connects directly to each holder, so the code calls its connections and requests "direct".
+// itself, and connects to each holder.
 //
 // Start with pipeline.go, and then read the routes in v1/table.go.
 //

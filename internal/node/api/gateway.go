@@ -29,7 +29,7 @@ type Gateway struct {
 	Access   AccessAdmin
 	Audit    AuditReader
 	Cluster  Cluster
-	EndToEnd EndToEnd // may be nil without Config.Direct
+	EndToEnd EndToEnd // may be nil without Config.EndToEnd
 }
 
 // GatewayOf returns the parts of g, for Config.State.
@@ -154,8 +154,8 @@ type Cluster interface {
 
 // EndToEnd serves end-to-end clients.
 type EndToEnd interface {
-	AuthenticateDirect(ctx context.Context, d *gateway.DirectRequest, recorder *audit.Recorder) (*gateway.Session, error)
+	Authenticate(ctx context.Context, d *gateway.EndToEndRequest, recorder *audit.Recorder) (*gateway.Session, error)
 	Configs() ([][]byte, error)
 	Holder(s *gateway.Session) gateway.Holder
-	DirectLogin(d *gateway.DirectRequest, address string) (gateway.DirectLogin, error)
+	Login(d *gateway.EndToEndRequest, address string) (gateway.EndToEndLogin, error)
 }

@@ -151,10 +151,10 @@ func (c *Call) Authenticate() (err error) {
 	return nil
 }
 
-// sessionOf authenticates a request's credential: a token, or on a direct connection the name of one.
+// sessionOf authenticates a request's credential: a token, or on an end-to-end connection the name of one.
 func (c *Call) sessionOf(credential string) (*gateway.Session, error) {
 	if key := e2e.PeerKey(c.R.TLS); key != nil {
-		return c.sessionOfDirect(credential, key)
+		return c.sessionOfEndToEnd(credential, key)
 	}
 	return c.sessionOfBearer(credential)
 }

@@ -61,7 +61,7 @@ func (c *Call) beginResponse(status int) http.Header {
 		h.Set("Dsv-Code", "ok") // This header lets clients distinguish a node's response from a proxy's login page.
 	}
 	h["X-Request-Id"] = []string{c.ID}
-	c.setDirectHeaders(h)
+	c.setEndToEndHeaders(h)
 	return h
 }
 

@@ -31,9 +31,9 @@ const (
 type Config struct {
 	// Protocols are served side by side. The first one also answers requests that match no route.
 	Protocols []Protocol
-	// Direct, if set, is served on the connections of end-to-end clients, which are the only ones to present a
+	// EndToEnd, if set, is served on the connections of end-to-end clients, which are the only ones to present a
 	// certificate.
-	Direct Protocol
+	EndToEnd Protocol
 
 	// State returns the node's gateway, or nil and the reason why the node is sealed. It is called for
 	// every request and must not block.
@@ -82,7 +82,7 @@ func New(cfg Config) *Server {
 	}
 	s.router = newRouter(cfg.Protocols, s.serve)
 	s.http = &http.Server{
-		Handler:           s.withDirect(s.Handler()),
+		Handler:           s.withEndToEnd(s.Handler()),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,

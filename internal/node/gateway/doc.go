@@ -17,7 +17,7 @@
 //	Access    lists and changes tokens, roles, issuers and bindings (access_admin.go)
 //	Audit     queries the audit log (audit_query.go)
 //	Cluster   reports the status, and takes commands for this node (cluster.go)
-//	EndToEnd  serves end-to-end clients (direct.go)
+//	EndToEnd  serves end-to-end clients (end_to_end.go)
 //
 // Every request brings the [Session] of its caller. [Session.Authorize] checks the caller's rights before
 // anything is looked up (access.go), and limits.go bounds what one caller may have in progress.
@@ -33,5 +33,5 @@
 // applied enough of the log (fresh.go).
 //
 // An end-to-end client trusts no gateway. It runs both protocols itself, and this node serves it as one [Holder] among
-// several (direct*.go).
+// several (end_to_end*.go).
 package gateway

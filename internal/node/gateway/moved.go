@@ -25,7 +25,7 @@ func (sec *Secrets) findCopy(ctx context.Context, s *Session, from dsv.Path, o *
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	var read dsv.ReadOptions
-	if s.Direct != nil { // This node need not hold the copy, and asks no other.
+	if s.EndToEnd != nil { // This node need not hold the copy, and asks no other.
 		read.Consistency = dsv.Index
 	}
 	fresh, err := sec.waitFresh(ctx, sec.partitions.PartitionOf(to.NS), read.Consistency, read.MinPosition)

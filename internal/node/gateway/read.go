@@ -34,7 +34,7 @@ type query struct {
 	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
 	ignoreStaged bool        // the answer may lack writes whose decision no holder that answers has applied
 	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
-	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see direct.Read.SkipPuts
+	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see e2e.Read.SkipPuts
 	purpose      dsv.AuditOp // what the value is read for, if it is not returned to the caller
 	needsNewest  func() bool // optional, for a comparison: see endsAtPending
 }
@@ -146,7 +146,7 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	}
 	r := sec.newQuorumRead(q, holders)
 	defer r.close()
-	if q.session.Direct != nil {
+	if q.session.EndToEnd != nil {
 		return r.runEndToEnd(ctx)
 	}
 	if q.path.Key.IsZero() && !q.fresh {

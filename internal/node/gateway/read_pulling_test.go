@@ -24,7 +24,7 @@ var strictReads = map[string]func(*core.Node) (uint64, error){
 	},
 	"end-to-end": func(n *core.Node) (uint64, error) {
 		s := n.Session()
-		s.Direct = new(gateway.DirectRequest)
+		s.EndToEnd = new(gateway.EndToEndRequest)
 		f, err := n.Gateway.Secrets.Head(ctx, s, path("K"), dsv.ReadOptions{})
 		return f.Version, err
 	},

@@ -71,7 +71,7 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 		}
 		writes, err := staged.undecided(tx)
 		newer := meta.LastPublicNumber(secret) - number + uint64(len(writes))
-		if r.q.session.Direct != nil { // Other holders may have staged any number of further puts.
+		if r.q.session.EndToEnd != nil { // Other holders may have staged any number of further puts.
 			newer = math.MaxUint64
 		}
 		trimmed := secret.GetPurgedTo()+number <= secret.GetTrimmedTo()

@@ -14,8 +14,8 @@ type Session struct {
 	Caller   *auth.Caller
 	Signer   *auth.Signer    // proves the caller's identity to the holders
 	Recorder *audit.Recorder // makes the gateway's audit records; it may be nil
-	// Direct is nil unless the caller is an end-to-end client.
-	Direct *DirectRequest
+	// EndToEnd is nil unless the caller is an end-to-end client.
+	EndToEnd *EndToEndRequest
 	// Span is the span of the request, or nil if it is not traced.
 	Span *tracing.Span
 	// Protected are the prefixes under which an ordinary caller has no verb but audit.

@@ -57,7 +57,7 @@ func (sec *Secrets) shardsOf(
 		defer release()
 	}
 	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, ShardOnly: true}
-	if s.Direct != nil {
+	if s.EndToEnd != nil {
 		out.Holders = []dsv.HolderShard{sec.probeOwn(ctx, probe, holders)}
 		return out
 	}

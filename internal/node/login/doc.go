@@ -10,7 +10,7 @@
 // (keyring.go, fetch.go), and then endorses the pass by signing it (endorse.go). A pass needs the endorsements of k
 // members, so no node can invent a login.
 //
-// An end-to-end client does the gateway's part itself (direct.go), with issuers that serve only that mode (mode.go).
+// An end-to-end client does the gateway's part itself (end_to_end.go), with issuers that serve only that mode (mode.go).
 // If it sends a credential to a gateway by mistake, that raises a finding (exposed.go).
 //
 // # Requests

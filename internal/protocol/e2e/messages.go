@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
-// The paths, each with its request and its response. All but the first take POST. A direct connection also has the
+// The paths, each with its request and its response. All but the first take POST. An end-to-end connection also has the
 // routes of the native API that only read metadata.
 const (
 	PathConfig  = "/e2e/config"  // nothing; Cluster

@@ -1,13 +1,13 @@
 package e2e
 
-// PathSettings is the one route of the native API that a direct connection serves with POST. A setting has its own
+// PathSettings is the one route of the native API that an end-to-end connection serves with POST. A setting has its own
 // signature, so the route needs no caller.
 const PathSettings = "/v1/settings"
 
 // SettingsLevel is the format level from which all members serve PathSettings.
 const SettingsLevel = 7
 
-// NativeRoutes returns the patterns of the native API that a direct connection serves with GET. None of them has a
+// NativeRoutes returns the patterns of the native API that an end-to-end connection serves with GET. None of them has a
 // value or a token, or makes a node ask another.
 func NativeRoutes() []string {
 	return []string{

@@ -52,7 +52,7 @@ func selfSigned(key ed25519.PrivateKey) *tls.Config {
 // ErrCertificate fails a handshake with a peer that does not speak Protocol.
 var ErrCertificate = errors.New("it shows an ordinary certificate, so it runs an earlier release, or a proxy ends TLS in front of it")
 
-// PeerKey returns the key of the other side of a direct connection, and nil for any other connection.
+// PeerKey returns the key of the other side of an end-to-end connection, and nil for any other connection.
 func PeerKey(state *tls.ConnectionState) ed25519.PublicKey {
 	if state == nil || len(state.PeerCertificates) == 0 {
 		return nil

@@ -72,7 +72,7 @@ func TestTheAuditLogJoinsTheHoldersRecords(t *testing.T) {
 	filter := dsv.AuditFilter{Namespace: p.NS.String(), Key: "K"}
 	events := must(auditor.AuditEvents(t.Context(), filter, "", 100)).Events
 	reads := lists.Count(events, func(e dsv.AuditEvent) bool {
-		return e.Operation == dsv.AuditRead && e.Gateway == audit.DirectClient && len(e.Holders) >= 3 && e.Mark == "" && e.Caller == caller && e.Address != ""
+		return e.Operation == dsv.AuditRead && e.Gateway == audit.EndToEndClient && len(e.Holders) >= 3 && e.Mark == "" && e.Caller == caller && e.Address != ""
 	})
 	created := slices.ContainsFunc(events, func(e dsv.AuditEvent) bool { return e.Operation == dsv.AuditCreate && e.Version == 1 })
 	if reads != 1 || !created {

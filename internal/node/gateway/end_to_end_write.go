@@ -33,7 +33,7 @@ func (h Holder) Begin(ctx context.Context, q e2e.Begin) (out e2e.BeginResponse, 
 	h.session.Recorder.OmitSuccess()
 	p := h.server.partitions.PartitionOf(w.NS)
 	conf := h.server.partitions.ConfigOf(p)
-	h.session.Direct.ConfigSum = conf.Sum
+	h.session.EndToEnd.ConfigSum = conf.Sum
 	if _, out.KeyUsed, err = h.server.runner.LookupIdempotencyKey(w); err != nil {
 		return out, err
 	}

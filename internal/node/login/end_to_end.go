@@ -17,22 +17,22 @@ import (
 // maxProving is how many proofs from one address a member verifies at a time.
 const maxProving = 2
 
-// Direct is a member's part in the login of an end-to-end client, which does the work of the gateway itself. Anybody
+// EndToEnd is a member's part in the login of an end-to-end client, which does the work of the gateway itself. Anybody
 // can be that client, so no step checks a binding before it has verified a proof.
-type Direct struct {
+type EndToEnd struct {
 	s       *Service
 	key     ed25519.PublicKey
 	address string
 }
 
-// Direct returns this node's part in a login on one direct connection. The client at address has proved that it has the
+// EndToEnd returns this node's part in a login on one connection. The client at address has proved that it has the
 // private half of key.
-func (s *Service) Direct(key ed25519.PublicKey, address string) Direct {
-	return Direct{s, key, address}
+func (s *Service) EndToEnd(key ed25519.PublicKey, address string) EndToEnd {
+	return EndToEnd{s, key, address}
 }
 
 // Keys returns the sorted public keys of end-to-end issuers that may have signed a JWT.
-func (d Direct) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
+func (d EndToEnd) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
 	policy := d.s.partitions.Tokens().Policy()
 	a, err := d.applicant(ctx, policy, q, nil)
 	if err != nil {
@@ -57,7 +57,7 @@ func (d Direct) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
 
 // Terms returns the pass that a JWT is good for. With an error, the result still names issuer, binding and caller, as
 // far as they are known.
-func (d Direct) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) {
+func (d EndToEnd) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) {
 	settings := d.s.partitions.Tokens()
 	a, err := d.applicant(ctx, settings.Policy(), q, d.key)
 	if err != nil {
@@ -83,7 +83,7 @@ func (d Direct) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) 
 }
 
 // Endorse is [Service.Endorse] for a pass that has the connection's key. The request must name its issuer.
-func (d Direct) Endorse(ctx context.Context, q e2e.Login) (signature []byte, l dsv.Login, _ error) {
+func (d EndToEnd) Endorse(ctx context.Context, q e2e.Login) (signature []byte, l dsv.Login, _ error) {
 	pass, err := auth.ParsePass(q.Pass)
 	if err != nil || q.Issuer == "" {
 		return nil, l, e2e.ErrMalformed
@@ -117,7 +117,7 @@ func (d Direct) Endorse(ctx context.Context, q e2e.Login) (signature []byte, l d
 }
 
 // applicant parses a login request. Its proof of the JWT's signature is accepted only if it was made for boundTo.
-func (d Direct) applicant(ctx context.Context, policy *auth.Policy, q e2e.Login, boundTo []byte) (applicant, error) {
+func (d EndToEnd) applicant(ctx context.Context, policy *auth.Policy, q e2e.Login, boundTo []byte) (applicant, error) {
 	name, binding := auth.LoginNames(q.Issuer, q.Binding, func(name string) bool { return policy.IssuerNamed(name) != nil })
 	named, err := issuerNamed(policy, name)
 	if err != nil {

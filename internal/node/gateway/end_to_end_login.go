@@ -10,33 +10,33 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
-// DirectLogin serves the steps of an end-to-end login. A step that completes the login or fails is noted in the
+// EndToEndLogin serves the steps of an end-to-end login. A step that completes the login or fails is noted in the
 // request's audit record.
-type DirectLogin struct {
+type EndToEndLogin struct {
 	server *EndToEnd
-	steps  login.Direct
+	steps  login.EndToEnd
 }
 
-// DirectLogin returns the login steps for an end-to-end client that has no token yet.
-func (e *EndToEnd) DirectLogin(d *DirectRequest, address string) (DirectLogin, error) {
+// Login returns the login steps for an end-to-end client that has no token yet.
+func (e *EndToEnd) Login(d *EndToEndRequest, address string) (EndToEndLogin, error) {
 	d.ConfigSum = e.partitions.Config().Sum
-	return DirectLogin{e, e.loginService.Direct(d.Key, address)}, e.health.CanAuthenticate()
+	return EndToEndLogin{e, e.loginService.EndToEnd(d.Key, address)}, e.health.CanAuthenticate()
 }
 
-// Keys is [login.Direct.Keys].
-func (l DirectLogin) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
+// Keys is [login.EndToEnd.Keys].
+func (l EndToEndLogin) Keys(ctx context.Context, q e2e.Login) ([][]byte, error) {
 	keys, err := l.steps.Keys(ctx, q)
 	return keys, l.auditFailure(ctx, dsv.Login{}, err)
 }
 
-// Terms is [login.Direct.Terms].
-func (l DirectLogin) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) {
+// Terms is [login.EndToEnd.Terms].
+func (l EndToEndLogin) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error) {
 	terms, err := l.steps.Terms(ctx, q)
 	return terms, l.auditFailure(ctx, terms.Login, err)
 }
 
-// Endorse is [login.Direct.Endorse].
-func (l DirectLogin) Endorse(ctx context.Context, q e2e.Login) ([]byte, error) {
+// Endorse is [login.EndToEnd.Endorse].
+func (l EndToEndLogin) Endorse(ctx context.Context, q e2e.Login) ([]byte, error) {
 	signature, described, err := l.steps.Endorse(ctx, q)
 	if err != nil {
 		return nil, l.auditFailure(ctx, described, err)
@@ -47,7 +47,7 @@ func (l DirectLogin) Endorse(ctx context.Context, q e2e.Login) ([]byte, error) {
 
 // auditFailure notes the error of a step in the audit record, and returns the error for the client. It returns nil for
 // nil.
-func (l DirectLogin) auditFailure(ctx context.Context, known dsv.Login, err error) error {
+func (l EndToEndLogin) auditFailure(ctx context.Context, known dsv.Login, err error) error {
 	if err == nil {
 		return nil
 	}

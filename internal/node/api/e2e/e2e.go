@@ -1,7 +1,7 @@
-// Package holder has the routes by which a node serves end-to-end clients. Such a client does the gateway's work
-// itself: it opens a direct connection to each holder, and sends or fetches that holder's shards. Its requests pass the
+// Package e2e has the routes by which a node serves end-to-end clients. Such a client does the gateway's work
+// itself: it opens a connection to each holder, and sends or fetches that holder's shards. Its requests pass the
 // same pipeline as all others, including the quotas and the audit log. Start with [Protocol.Routes].
-package holder
+package e2e
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/e2e"
 )
 
-// Protocol is the protocol for [api.Config.Direct].
+// Protocol is the protocol for [api.Config.EndToEnd].
 type Protocol struct {
 	api.Protocol // the native protocol, which parses paths and writes errors
 
@@ -32,7 +32,7 @@ func (Protocol) Token(h http.Header) (name string, sent bool) {
 	return "", false
 }
 
-// Routes returns the routes that package direct defines, and the native routes that end-to-end clients may use.
+// Routes returns the routes that package protocol/e2e defines, and the native routes that end-to-end clients may use.
 func (p Protocol) Routes() []api.Route {
 	native := slices.DeleteFunc(p.Protocol.Routes(), func(r api.Route) bool {
 		if r.Method == http.MethodPost {
@@ -42,9 +42,9 @@ func (p Protocol) Routes() []api.Route {
 	})
 	return append(native,
 		api.Route{Method: http.MethodGet, Pattern: e2e.PathConfig, Guard: api.Signed, Handle: p.config},
-		loginRoute(e2e.PathLoginKeys, gateway.DirectLogin.Keys),
-		loginRoute(e2e.PathLoginTerms, gateway.DirectLogin.Terms),
-		loginRoute(e2e.PathLoginEndorse, gateway.DirectLogin.Endorse),
+		loginRoute(e2e.PathLoginKeys, gateway.EndToEndLogin.Keys),
+		loginRoute(e2e.PathLoginTerms, gateway.EndToEndLogin.Terms),
+		loginRoute(e2e.PathLoginEndorse, gateway.EndToEndLogin.Endorse),
 		multipartRoute(e2e.PathRead, read),
 		multipartRoute(e2e.PathPrepare, prepare),
 		multipartRoute(e2e.PathCommit, commit),
@@ -75,9 +75,9 @@ func multipartRoute[Q any](path string, handle func(*api.Call, gateway.Holder, Q
 }
 
 // loginRoute returns the route for one step of an end-to-end login. It needs no token.
-func loginRoute[A any](path string, serve func(gateway.DirectLogin, context.Context, e2e.Login) (A, error)) api.Route {
+func loginRoute[A any](path string, serve func(gateway.EndToEndLogin, context.Context, e2e.Login) (A, error)) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Signed, Handle: func(c *api.Call) error {
-		member, err := c.DirectLogin()
+		member, err := c.EndToEndLogin()
 		if err != nil {
 			return err
 		}

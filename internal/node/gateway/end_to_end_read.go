@@ -25,7 +25,7 @@ import (
 // runEndToEnd is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
 // has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
 func (r *quorumRead) runEndToEnd(ctx context.Context) (result, error) {
-	d := r.q.session.Direct
+	d := r.q.session.EndToEnd
 	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
 	d.ConfigSum = r.secrets.partitions.ConfigOf(r.partition).Sum
 	if !r.secrets.partitions.IsActiveStore(r.partition, r.secrets.member.Node, r.secrets.identity.ID()) {
@@ -179,7 +179,7 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 	progress.OnlyPuts = r.pending && !r.mayRemove
 	progress.Lag = h.server.freshness.Lag(p)
 	for i, o := range options {
-		if h.server.secrets.notFinal(o, *h.session.Direct.Snapshot) {
+		if h.server.secrets.notFinal(o, *h.session.EndToEnd.Snapshot) {
 			progress.NotFinal = append(progress.NotFinal, i)
 		}
 	}

@@ -23,9 +23,9 @@ import (
 	"github.com/dsvault/dsv/internal/repair"
 )
 
-// DirectRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
+// EndToEndRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
 // node asks no other node, and cannot sign for the caller.
-type DirectRequest struct {
+type EndToEndRequest struct {
 	Caller    string            // see auth.Signer.Name
 	Key       ed25519.PublicKey // of the connection
 	MinOffset int64             // a read waits until this offset is applied, or else for a barrier
@@ -38,7 +38,7 @@ type DirectRequest struct {
 var errOrdinaryToken = dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 	"this is not an end-to-end token: use it without a fingerprint, or get one from dsvctl token create")
 
-// EndToEnd serves end-to-end clients, which send each request to several members on direct connections.
+// EndToEnd serves end-to-end clients, which send each request to several members themselves.
 type EndToEnd struct {
 	member     replica.Member
 	log        *commitlog.Log
@@ -81,9 +81,9 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 	}
 }
 
-// AuthenticateDirect is Authenticate for an end-to-end client. If it refuses a genuine token, it names the token in the
+// Authenticate is [Server.Authenticate] for an end-to-end client. If it refuses a genuine token, it names the token in the
 // request's audit record.
-func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *DirectRequest, recorder *audit.Recorder) (*Session, error) {
+func (e *EndToEnd) Authenticate(ctx context.Context, d *EndToEndRequest, recorder *audit.Recorder) (*Session, error) {
 	if d.Snapshot == nil {
 		d.ConfigSum = e.partitions.Config().Sum
 	}
@@ -96,7 +96,7 @@ func (e *EndToEnd) AuthenticateDirect(ctx context.Context, d *DirectRequest, rec
 	}
 	caller, err := e.authn.callerOf(ctx, signer, signer.Chain)
 	if err == nil && caller.EndToEnd {
-		return &Session{Caller: caller, Signer: signer, Protected: e.partitions.Protected(), Direct: d, db: e.db, partitions: e.partitions}, nil
+		return &Session{Caller: caller, Signer: signer, Protected: e.partitions.Protected(), EndToEnd: d, db: e.db, partitions: e.partitions}, nil
 	}
 	recorder.Annotate(audit.Entry{Caller: e.authn.refusedSigner(signer)})
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
@@ -111,13 +111,13 @@ func (e *EndToEnd) Configs() ([][]byte, error) {
 	return meta.WriteChain(all), err
 }
 
-// Holder serves the messages of package direct. Its session is that of an end-to-end client.
+// Holder serves the messages of package protocol/e2e. Its session is that of an end-to-end client.
 type Holder struct {
 	server  *EndToEnd
 	session *Session
 }
 
-// Holder returns this node's holder side for a session from AuthenticateDirect.
+// Holder returns this node's holder side for a session from Authenticate.
 func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
 
 var errTooManyQueries = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", e2e.MaxReadQueries))
