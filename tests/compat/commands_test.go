@@ -12,30 +12,15 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// restoredFlags are the flags of release.Legacy that 0.2 lacked, by command. With this list, only the long form
-// of the test must build that release.
-var restoredFlags = commandSet{
-	"dsvctl secret create": {{name: "--trim"}},
-	"dsvctl secret put":    {{name: "--trim"}},
-	"dsvctl secret update": {{name: "--trim"}},
-}
-
 func TestCommands(t *testing.T) {
-	compareReleases(t, "commands", func(t *testing.T, old *release.Release) []string {
-		if old == release.Legacy && !long.Enabled() {
-			return commandBreaks(t, restoredFlags)
-		}
+	compareWithLatest(t, func(old *release.Release) []string {
 		commands := commandSet{}
 		commands.walk(t, old.Bin(t), "dsvctl")
 		commands.walk(t, old.Bin(t), "dsvnode")
 		if len(commands["dsvctl secret get"]) == 0 || len(commands["dsvnode serve"]) == 0 {
 			t.Fatalf("the help of %s was not understood: %v", old.Name, commands)
-		}
-		if old == release.Legacy {
-			commands.forgetDefaults() // Only the names of this release are promised.
 		}
 		return commandBreaks(t, commands)
 	})
@@ -116,14 +101,6 @@ func parseSubcommands(helpText string) (names []string) {
 // otherSections are the titles in a help under which no commands are listed.
 var otherSections = []string{"Aliases", "Examples", "Flags", "Global Flags", "Additional help topics"}
 
-func (s commandSet) forgetDefaults() {
-	for _, flags := range s {
-		for i := range flags {
-			flags[i].defaultValue = ""
-		}
-	}
-}
-
 // helpEnv fixes the defaults that come from the environment, and keeps each flag on one line.
 var helpEnv = []string{"HOME=/home/user", "COLUMNS=1000"}
 
@@ -139,10 +116,14 @@ func help(bin, command string, args ...string) (string, bool) {
 	return string(out), err == nil && usage.Match(out)
 }
 
+// parseFlags returns the flags in a help, except the deprecated ones.
 func parseFlags(helpText string) []flag {
 	_, section, _ := strings.Cut(helpText, "\nFlags:\n")
 	var flags []flag
 	for _, match := range flagLine.FindAllStringSubmatch(section, -1) {
+		if strings.Contains(match[0], "  deprecated: ") {
+			continue
+		}
 		if clusterAudience.MatchString(match[0]) {
 			match[4] = dsv.SharedAudience
 		}

@@ -271,6 +271,17 @@ func (old *oldCluster) upgrade(t *testing.T) {
 			t.Errorf("init has replaced files:\n%s", out)
 		}
 	})
+	if old.release == release.Latest() {
+		old.compareNames(t, oldMetrics)
+	}
+	t.Run("raise the level", func(t *testing.T) {
+		old.raiseLevel(t, checks)
+	})
+}
+
+// compareNames checks that the tree's nodes serve the old dsvctl, and have the old metrics.
+func (old *oldCluster) compareNames(t *testing.T, oldMetrics facts) {
+	s, bin := old.site, release.Tree.Bin(t)
 	t.Run("the old dsvctl works", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "third")
 		written.check(t, s, s.content(t))
@@ -286,9 +297,6 @@ func (old *oldCluster) upgrade(t *testing.T) {
 			t.Fatalf("the old metrics were not understood: %v", oldMetrics)
 		}
 		report(t, oldMetrics.without(parseMetrics(scrape(t, old.Cluster))))
-	})
-	t.Run("raise the level", func(t *testing.T) {
-		old.raiseLevel(t, checks)
 	})
 }
 

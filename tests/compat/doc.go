@@ -1,8 +1,8 @@
-// Package compat guards two promises against every release in release.Supported: programs keep working, and data
-// keeps opening. `make test-compat` runs it, together with tests/compat/upgrade, where old and new nodes serve side by side.
+// Package compat guards two promises: programs written for the latest release keep working, except for what it marks as
+// deprecated, and the data of every release in release.Supported keeps opening. `make test-compat` runs it, together
+// with tests/compat/upgrade, where old and new nodes serve side by side.
 //
 //	goapi_test.go     the exported Go API of dsv, client and the packages below it
-//	gomoves_test.go   the members of Go types that have moved, and left an alias
 //	openapi_test.go   routes, parameters, headers and JSON fields
 //	vault_test.go     Vault's routes, and the fields of their answers
 //	commands_test.go  commands and flags of dsvctl and dsvnode
@@ -19,10 +19,8 @@
 //	trails_test.go    what moves, purges and imports leave in that data
 //	accessors_test.go the accessors that the old nodes gave out
 //	level_test.go     all that once the level is raised; backups from both sides of an upgrade
-//	unknown_test.go   the old dsvctl beside what it does not know: locks and end-to-end issuers
 //	audit_test.go     audit logs
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched
 //
-// The names of release.Legacy are guarded too, except for the breaks that breaks_test.go lists. A supported release
-// has no such list: if a test here fails, restore what is missing.
+// If a test here fails, restore what is missing.
 package compat

@@ -1,6 +1,9 @@
 package compat
 
 import (
+	"cmp"
+	"go/ast"
+	"go/types"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -17,41 +20,80 @@ func publicPackages(t *testing.T, r *release.Release) []string {
 }
 
 func TestGoAPI(t *testing.T) {
-	compareReleases(t, "go", func(t *testing.T, old *release.Release) []string {
+	compareWithLatest(t, func(old *release.Release) []string {
 		return goBreaks(t, old, release.Tree)
 	})
 }
 
-// The step from 0.1 to 0.2 removed names from both packages, and changed a type.
+// Seen backwards, what 0.6 has added is lost.
 func TestGoAPIComparisonCanFail(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	breaks := goBreaks(t, release.Legacy, release.Supported[0])
-	expectBreak(t, breaks, "client.Found: removed")
-	expectBreak(t, breaks, "dsv.NewTxID: removed")
-	expectBreak(t, breaks, "dsv.StoreID: changed")
+	expectBreak(t, goBreaks(t, release.Named("0.6"), release.Named("0.5")), "dsv.Mount.PlainValues: removed")
 }
 
-// goBreaks returns the incompatible changes that apidiff finds, each with the name of its package in front.
+// goBreaks returns the incompatible changes that apidiff finds, each with the name of its package in front. It leaves
+// out the names that were deprecated.
 func goBreaks(t *testing.T, from, to *release.Release) []string {
 	t.Helper()
 	tool := apidiff(t)
 	oldExports := filepath.Join(t.TempDir(), "exports")
+	deprecated := deprecatedNames(t, from)
 	var breaks []string
 	for _, pkg := range publicPackages(t, from) {
 		from.Run(t, tool, "-w", oldExports, pkg)
-		var lines []string
 		for line := range strings.Lines(to.Run(t, tool, "-incompatible", oldExports, pkg)) {
-			lines = append(lines, strings.TrimSpace(strings.TrimPrefix(line, "- ")))
-		}
-		if len(lines) == 0 {
-			continue
-		}
-		for _, line := range followAliases(loadPackage(t, from, pkg), loadPackage(t, to, pkg), lines) {
-			breaks = append(breaks, path.Base(pkg)+"."+line)
+			line = path.Base(pkg) + "." + strings.TrimSpace(strings.TrimPrefix(line, "- "))
+			name, _, _ := strings.Cut(withoutPointer.Replace(line), ":")
+			if !deprecated[name] {
+				breaks = append(breaks, line)
+			}
 		}
 	}
 	return breaks
+}
+
+// withoutPointer turns apidiff's "(*Client).Get" into "Client.Get".
+var withoutPointer = strings.NewReplacer("(*", "", ")", "")
+
+// deprecatedNames returns the names that a release's comments mark, such as "client.Found" and "dsv.Secret.GobEncode".
+func deprecatedNames(t *testing.T, r *release.Release) facts {
+	t.Helper()
+	names := facts{}
+	for _, file := range productFiles(t, r) {
+		add := func(doc *ast.CommentGroup, owner string, idents ...*ast.Ident) {
+			for _, ident := range idents {
+				if strings.Contains(doc.Text(), "Deprecated: ") {
+					names[file.Name.Name+"."+owner+ident.Name] = true
+				}
+			}
+		}
+		for _, decl := range file.Decls {
+			switch decl := decl.(type) {
+			case *ast.FuncDecl:
+				owner := ""
+				if decl.Recv != nil {
+					owner = strings.TrimPrefix(types.ExprString(decl.Recv.List[0].Type), "*") + "."
+				}
+				add(decl.Doc, owner, decl.Name)
+			case *ast.GenDecl:
+				for _, spec := range decl.Specs {
+					switch spec := spec.(type) {
+					case *ast.ValueSpec:
+						add(cmp.Or(spec.Doc, decl.Doc), "", spec.Names...)
+					case *ast.TypeSpec:
+						add(cmp.Or(spec.Doc, decl.Doc), "", spec.Name)
+						if block, ok := spec.Type.(*ast.StructType); ok {
+							for _, field := range block.Fields.List {
+								add(field.Doc, spec.Name.Name+".", field.Names...)
+							}
+						}
+					}
+				}
+			}
+		}
+	}
+	return names
 }
 
 // apidiff returns the path of the program. It is a tool of the module in tools, so that it stays out of go.mod.

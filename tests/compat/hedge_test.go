@@ -13,11 +13,11 @@ import (
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// TestHedgedWrites shows for each release what the client relies on when it sends one write to two nodes.
+// TestHedgedWrites shows for the latest release and the tree what the client relies on when it sends one write to two nodes.
 func TestHedgedWrites(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	for _, r := range append(release.Tested(), release.Tree) {
+	for _, r := range []*release.Release{release.Latest(), release.Tree} {
 		t.Run(r.Name, func(t *testing.T) {
 			c, s := startCluster(t, cluster.Options{Bin: r.Bin(t)})
 			token := c.Layout().Token()

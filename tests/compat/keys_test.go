@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -19,21 +18,20 @@ import (
 )
 
 func TestConfigurationKeys(t *testing.T) {
-	compareReleases(t, "configuration", func(t *testing.T, old *release.Release) []string {
-		return refusedKeys(t, oneKeyFiles(t, old, "config.Config", "node.Config"), readConfiguration)
+	compareWithLatest(t, func(old *release.Release) []string {
+		return refusedKeys(t, oneKeyFiles(t, old, "config.Config"), readConfiguration)
 	})
 }
 
 func TestTopologyKeys(t *testing.T) {
-	compareReleases(t, "topology", func(t *testing.T, old *release.Release) []string {
+	compareWithLatest(t, func(old *release.Release) []string {
 		return refusedKeys(t, oneKeyFiles(t, old, "setup.Topology"), readTopology)
 	})
 }
 
-// The file of dsvctl is read in package main, which no test can import, so this compares the declared keys. So it does
-// for the other files that users write for dsvctl.
+// This test compares the keys that the sources declare for the files that users write for dsvctl.
 func TestDsvctlKeys(t *testing.T) {
-	compareReleases(t, "dsvctl keys", func(t *testing.T, old *release.Release) []string {
+	compareWithLatest(t, func(old *release.Release) []string {
 		return dsvctlKeys(t, old).without(dsvctlKeys(t, release.Tree))
 	})
 }
@@ -41,8 +39,11 @@ func TestDsvctlKeys(t *testing.T) {
 const variablePattern = `(DSV|SPIKE|SPIFFE)_[A-Z_]+`
 
 func TestEnvironmentVariables(t *testing.T) {
-	compareReleases(t, "variables", func(t *testing.T, old *release.Release) []string {
-		return literals(t, old, variablePattern).without(literals(t, release.Tree, variablePattern))
+	compareWithLatest(t, func(old *release.Release) []string {
+		variables := literals(t, old, variablePattern)
+		delete(variables, "DSV_CERT") // The manual of 0.6 marks these two as deprecated.
+		delete(variables, "DSV_KEY")
+		return variables.without(literals(t, release.Tree, variablePattern))
 	})
 }
 
@@ -56,15 +57,6 @@ func TestKeyComparisonCanFail(t *testing.T) {
 	breaks = refusedKeys(t, []string{"{gone: 1}", "{nodes: text}"}, readTopology)
 	expectBreak(t, breaks, "gone: is not a known key")
 	expectBreak(t, breaks, "nodes: must be a list")
-}
-
-// 0.2 had lost a variable and a metric of 0.1.
-func TestLiteralComparisonCanFail(t *testing.T) {
-	release.Require(t)
-	t.Parallel()
-	for pattern, lost := range map[string]string{variablePattern: "DSV_CERT", metricPattern: "dsv_http_refused_total"} {
-		expectBreak(t, literals(t, release.Legacy, pattern).without(literals(t, release.Supported[0], pattern)), lost)
-	}
 }
 
 func readConfiguration(path string) error {
@@ -102,17 +94,12 @@ func refusedKeys(t *testing.T, files []string, read func(path string) error) []s
 }
 
 // oneKeyFiles returns a YAML text for each key of a release's file, which sets only that key, to a value of its
-// type. rootTypes are the names that the file's Go type has had.
-func oneKeyFiles(t *testing.T, r *release.Release, rootTypes ...string) []string {
+// type. root is the file's Go type.
+func oneKeyFiles(t *testing.T, r *release.Release, root string) []string {
 	t.Helper()
-	structs := structTypes(t, r)
-	i := slices.IndexFunc(rootTypes, func(name string) bool { return structs[name] != nil })
-	if i < 0 {
-		t.Fatalf("%s has none of the types %q", r.Name, rootTypes)
-	}
-	files := sampleValues(t, structs, "", rootTypes[i])
+	files := sampleValues(t, structTypes(t, r), "", root)
 	if len(files) < 10 {
-		t.Fatalf("the type %s of %s was not understood: %q", rootTypes[i], r.Name, files)
+		t.Fatalf("the type %s of %s was not understood: %q", root, r.Name, files)
 	}
 	return files
 }
@@ -161,18 +148,21 @@ func sampleValues(t *testing.T, structs map[string]*ast.StructType, pkg, typeNam
 	return values
 }
 
-// yamlKey returns the key in the tag of a field, or "" if it has none.
+// yamlKey returns the key in the tag of a field, or "" if it has none or is deprecated.
 func yamlKey(field *ast.Field) string {
 	if field.Tag == nil {
 		return ""
 	}
-	key, _, _ := strings.Cut(reflect.StructTag(strings.Trim(field.Tag.Value, "`")).Get("yaml"), ",")
+	tag := reflect.StructTag(strings.Trim(field.Tag.Value, "`"))
+	if tag.Get("deprecated") != "" {
+		return ""
+	}
+	key, _, _ := strings.Cut(tag.Get("yaml"), ",")
 	return strings.TrimPrefix(key, "-")
 }
 
 // dsvctlFiles says which file the YAML keys of a package belong to.
 var dsvctlFiles = map[string]string{
-	"main":       "settings", // up to release 0.5
 	"cmdutil":    "settings",
 	"contexts":   "contexts",
 	"project":    "project",

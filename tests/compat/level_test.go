@@ -41,15 +41,14 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 		t.Run("an unfinished rotation goes on", func(t *testing.T) {
 			old.samples[0].finishRotations(t, s, old.bin)
 		})
-		t.Run("the old dsvctl ends children by their accessors", old.endChildren)
-		t.Run("the old dsvctl obeys a lock, and keeps it", old.obeyLocks)
-	}
-	if s.level6 && !s.level7 {
-		t.Run("the old dsvctl makes no end-to-end issuer an ordinary one", old.keepEndToEndIssuer)
 	}
 	if s.level7 {
 		old.samples[1].useLevel7(t, s)
 	}
+	if old.release != release.Latest() {
+		return
+	}
+	t.Run("the old dsvctl ends children by their accessors", old.endChildren)
 	t.Run("the old dsvctl works as a client", func(t *testing.T) {
 		written := writeSample(t, s, old.bin, "fourth")
 		written.check(t, s, s.content(t))

@@ -15,7 +15,7 @@ const metricPattern = `dsv_[a-z0-9_]+`
 // The sources also have the metrics that a node shows only in a bad state. TestData compares the types and labels
 // that running nodes show.
 func TestMetricNames(t *testing.T) {
-	compareReleases(t, "metrics", func(t *testing.T, old *release.Release) []string {
+	compareWithLatest(t, func(old *release.Release) []string {
 		return literals(t, old, metricPattern).without(literals(t, release.Tree, metricPattern))
 	})
 }

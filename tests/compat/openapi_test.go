@@ -14,14 +14,8 @@ import (
 
 // The tests of package api check that a node does what its OpenAPI document says, so it is enough to compare those.
 func TestHTTPAPI(t *testing.T) {
-	compareReleases(t, "http", func(t *testing.T, old *release.Release) []string {
-		before := describeAPI(readOpenAPI(t, old))
-		after := describeAPI(readOpenAPI(t, release.Tree))
-		if old == release.Legacy {
-			// Only the names of this release are promised.
-			return lostPlaces(before, after)
-		}
-		return httpBreaks(before, after)
+	compareWithLatest(t, func(old *release.Release) []string {
+		return httpBreaks(describeAPI(readOpenAPI(t, old)), describeAPI(readOpenAPI(t, release.Tree)))
 	})
 }
 
@@ -88,7 +82,7 @@ func readOpenAPI(t *testing.T, r *release.Release) object {
 	t.Helper()
 	var text []byte
 	var err error
-	for _, folder := range []string{"internal/node/api/v1", "internal/server/api/v1", "internal/api/v1", "internal/api"} { // Releases differ in it.
+	for _, folder := range []string{"internal/node/api/v1", "internal/server/api/v1"} { // Releases differ in it.
 		text, err = os.ReadFile(filepath.Join(r.Source(t), folder, "openapi.json"))
 		if !os.IsNotExist(err) {
 			break
@@ -159,7 +153,7 @@ func describeAPI(document object) *httpAPI {
 	for path := range document.at("paths") {
 		item := document.at("paths", path)
 		for _, method := range []string{"get", "head", "post", "put", "patch", "delete"} {
-			if item[method] != nil {
+			if item[method] != nil && !a.deprecated(item[method]) {
 				a.addRoute(strings.ToUpper(method)+" "+path, item.at(method), item.list("parameters"))
 			}
 		}
@@ -174,6 +168,11 @@ func (a *httpAPI) resolve(v any) object {
 		return a.resolve(a.document.at(strings.Split(ref, "/")[1:]...))
 	}
 	return o
+}
+
+// deprecated reports whether the document marks a route, header or field, so that a later version may drop it.
+func (a *httpAPI) deprecated(v any) bool {
+	return a.resolve(v)["deprecated"] == true
 }
 
 func (a *httpAPI) addRoute(route string, operation object, sharedParameters []any) {
@@ -199,7 +198,9 @@ func (a *httpAPI) addRoute(route string, operation object, sharedParameters []an
 			a.addContent(place, response, false)
 		}
 		for name, header := range response.at("headers") {
-			a.addSchema(place+" header "+name, a.resolve(header)["schema"], false)
+			if !a.deprecated(header) {
+				a.addSchema(place+" header "+name, a.resolve(header)["schema"], false)
+			}
 		}
 	}
 }
@@ -223,7 +224,9 @@ func (a *httpAPI) addSchema(place string, v any, request bool) {
 		a.addResponseRules(place, schema)
 	}
 	for name, field := range schema.at("properties") {
-		a.addSchema(place+" ."+name, field, request)
+		if !a.deprecated(field) {
+			a.addSchema(place+" ."+name, field, request)
+		}
 	}
 	if schema["items"] != nil {
 		a.addSchema(place+"[]", schema["items"], request)
@@ -255,6 +258,8 @@ func (a *httpAPI) addResponseRules(place string, schema object) {
 		a.demands[statement{place, fmt.Sprint("may have type ", name)}] = true
 	}
 	for _, name := range schema.list("required") {
-		a.promises[fmt.Sprint(place, ": always has .", name)] = true
+		if !a.deprecated(schema.at("properties", fmt.Sprint(name))) {
+			a.promises[fmt.Sprint(place, ": always has .", name)] = true
+		}
 	}
 }

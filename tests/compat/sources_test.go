@@ -41,7 +41,7 @@ func productFiles(t *testing.T, r *release.Release) []*ast.File {
 	var files []*ast.File
 	for _, path := range paths {
 		if strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution|parser.ParseComments)
 			must(t, err)
 			files = append(files, file)
 		}

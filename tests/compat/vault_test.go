@@ -14,10 +14,7 @@ import (
 
 // Vault's routes have no OpenAPI document. This test compares their tables, and TestData the answers of running nodes.
 func TestVaultRoutes(t *testing.T) {
-	compareReleases(t, "vault", func(t *testing.T, old *release.Release) []string {
-		if !old.Extended() {
-			return nil
-		}
+	compareWithLatest(t, func(old *release.Release) []string {
 		return vaultRoutes(t, old).without(vaultRoutes(t, release.Tree))
 	})
 }
