@@ -72,7 +72,7 @@ func TestConventions(t *testing.T) {
 				t.Error("no script gives it NS: with the colon: add a line to testdata/cluster/conventions.txtar")
 			}
 			if looksIrreversible(cmd) && !stoppedWithoutYes[cmd] && undoable[name] == "" {
-				t.Error("no script shows that it stops without --yes: use prompt.Question, and follow a refused line with stderr 'give --yes'")
+				t.Error("no script shows that it stops without --yes: use cmdutil.Question, and follow a refused line with stderr 'give --yes'")
 			}
 			if y := cmd.Flags().ShorthandLookup("y"); cmd.Flag("yes") != nil && (y == nil || y.Name != "yes") {
 				t.Error("--yes lacks -y")

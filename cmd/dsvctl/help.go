@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -159,5 +159,5 @@ func completeHelp(cmd *cobra.Command, list []string, start string) ([]string, co
 	if len(list) == 0 {
 		names = slices.AppendSeq(names, maps.Keys(topics))
 	}
-	return complete.Matching(names, start), cobra.ShellCompDirectiveNoFileComp
+	return lookup.Matching(names, start), cobra.ShellCompDirectiveNoFileComp
 }

@@ -6,29 +6,17 @@ import (
 	"github.com/dsvault/dsv/internal/base/flags"
 	"github.com/dsvault/dsv/internal/ctl/accesscmd"
 	"github.com/dsvault/dsv/internal/ctl/auditcmd"
-	"github.com/dsvault/dsv/internal/ctl/backupcmd"
-	"github.com/dsvault/dsv/internal/ctl/certscmd"
+	"github.com/dsvault/dsv/internal/ctl/clustercmd"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/contextcmd"
-	"github.com/dsvault/dsv/internal/ctl/doctorcmd"
 	"github.com/dsvault/dsv/internal/ctl/envcmd"
-	"github.com/dsvault/dsv/internal/ctl/installcmd"
-	"github.com/dsvault/dsv/internal/ctl/keyscmd"
-	"github.com/dsvault/dsv/internal/ctl/logcmd"
-	"github.com/dsvault/dsv/internal/ctl/logincmd"
-	"github.com/dsvault/dsv/internal/ctl/mountcmd"
-	"github.com/dsvault/dsv/internal/ctl/nodecmd"
-	"github.com/dsvault/dsv/internal/ctl/protectcmd"
-	"github.com/dsvault/dsv/internal/ctl/restorecmd"
-	"github.com/dsvault/dsv/internal/ctl/rotatecmd"
+	"github.com/dsvault/dsv/internal/ctl/leaks"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
+	"github.com/dsvault/dsv/internal/ctl/relay"
+	"github.com/dsvault/dsv/internal/ctl/rotate"
 	"github.com/dsvault/dsv/internal/ctl/runcmd"
-	"github.com/dsvault/dsv/internal/ctl/scancmd"
 	"github.com/dsvault/dsv/internal/ctl/secretcmd"
 	"github.com/dsvault/dsv/internal/ctl/statuscmd"
-	"github.com/dsvault/dsv/internal/ctl/tokencmd"
-	"github.com/dsvault/dsv/internal/ctl/uicmd"
-	"github.com/dsvault/dsv/internal/ctl/unsealcmd"
 )
 
 // newRoot assembles the tree of commands.
@@ -44,15 +32,15 @@ func newRoot(a *cmdutil.App) *cobra.Command {
 	root.SetOut(a.Stdout)
 	root.SetErr(a.Stderr)
 	a.Flags.Register(root.PersistentFlags())
-	complete.Words(root, "output", "table", "json", "yaml")
-	_ = root.RegisterFlagCompletionFunc("namespace", complete.Namespaces(a)) // the flag exists
-	_ = root.RegisterFlagCompletionFunc("context", complete.Contexts(a))
-	_ = root.RegisterFlagCompletionFunc("environment", complete.Environments(a))
+	lookup.CompleteWords(root, "output", "table", "json", "yaml")
+	_ = root.RegisterFlagCompletionFunc("namespace", lookup.CompleteNamespaces(a)) // the flag exists
+	_ = root.RegisterFlagCompletionFunc("context", lookup.CompleteContexts(a))
+	_ = root.RegisterFlagCompletionFunc("environment", lookup.CompleteEnvironments(a))
 	addCommands(a, root)
 	setHelp(a, root)
 	eachCommand(root, func(cmd *cobra.Command) {
 		acceptSpellings(cmd)
-		complete.Register(a, cmd)
+		lookup.RegisterCompletions(a, cmd)
 	})
 	flags.Adopt(root)
 	return root
@@ -65,55 +53,55 @@ func addCommands(a *cmdutil.App, root *cobra.Command) {
 		runcmd.New(a),
 		runcmd.NewRender(a),
 		runcmd.NewWatch(a),
-		rotatecmd.New(a),
-		scancmd.New(a),
+		rotate.NewCommand(a),
+		leaks.NewScanCommand(a),
 		secretcmd.NewNamespace(a),
 		envcmd.New(a),
 	)
 	addSection(root, sectionLogin,
 		contextcmd.New(a),
 		contextcmd.NewSetup(a),
-		logincmd.New(a),
-		logincmd.NewLogout(a),
-		logincmd.NewWhoami(a),
-		uicmd.New(a),
+		contextcmd.NewLogin(a),
+		contextcmd.NewLogout(a),
+		contextcmd.NewWhoami(a),
+		relay.NewCommand(a),
 		statuscmd.New(a),
 	)
 	addSection(root, sectionAccess,
-		tokencmd.New(a),
+		accesscmd.NewToken(a),
 		accesscmd.NewRole(a),
 		accesscmd.NewIssuer(a),
 		accesscmd.NewBinding(a),
 		accesscmd.New(a),
-		protectcmd.New(a),
+		clustercmd.NewProtect(a),
 		auditcmd.New(a),
 	)
 	addSection(root, sectionCluster,
-		installcmd.NewInit(a),
-		installcmd.New(a),
-		doctorcmd.New(a),
-		nodecmd.NewMember(a),
-		nodecmd.NewStore(a),
+		clustercmd.NewInit(a),
+		clustercmd.NewInstall(a),
+		clustercmd.NewDoctor(a),
+		clustercmd.NewMember(a),
+		clustercmd.NewStore(a),
 		statuscmd.NewShards(a),
-		nodecmd.NewNodes(a),
+		clustercmd.NewNodes(a),
 	)
 	addSection(root, sectionKeys,
-		certscmd.New(a),
-		keyscmd.New(a),
-		keyscmd.NewKeepers(a),
-		keyscmd.NewOperator(a),
-		unsealcmd.NewCustodians(a),
+		clustercmd.NewCerts(a),
+		clustercmd.NewKeys(a),
+		clustercmd.NewKeepers(a),
+		clustercmd.NewOperator(a),
+		clustercmd.NewCustodians(a),
 	)
 	addSection(root, sectionRecovery,
-		backupcmd.New(a),
-		restorecmd.New(a),
-		unsealcmd.New(a),
-		logcmd.New(a),
-		restorecmd.NewInspect(a),
-		restorecmd.NewReceive(a),
+		clustercmd.NewBackup(a),
+		clustercmd.NewRestore(a),
+		clustercmd.NewUnseal(a),
+		clustercmd.NewLog(a),
+		clustercmd.NewInspect(a),
+		clustercmd.NewReceive(a),
 	)
 	addSection(root, sectionOther,
-		mountcmd.New(a),
+		secretcmd.NewMount(a),
 		statuscmd.NewOperation(a),
 		versionCommand(a),
 		runcmd.NewCleanup(a),

@@ -1,4 +1,4 @@
-// Package accesscmd implements the commands for the policy: dsvctl access, role, issuer and binding.
+// Package accesscmd implements the commands for access: dsvctl access, token, role, issuer and binding.
 package accesscmd
 
 import (
@@ -17,14 +17,13 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/signing"
 )
 
 // New returns the command dsvctl access.
 func New(a *cmdutil.App) *cobra.Command {
 	var dryRun bool
-	var q prompt.Question
+	var q cmdutil.Question
 	var prefix string
 	apply := signing.Command(a, &cobra.Command{
 		Use: "apply FILE", Short: "Make roles, issuers and bindings match a file", Args: cmdutil.Args(1, 1),

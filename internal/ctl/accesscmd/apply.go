@@ -16,12 +16,11 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/signing"
 )
 
 // applyFile is dsvctl access apply.
-func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q prompt.Question) error {
+func applyFile(a *cmdutil.App, cmd *cobra.Command, c *client.Client, name, prefixFlag string, dryRun bool, q cmdutil.Question) error {
 	ctx := cmd.Context()
 	prefix, err := auth.ParsePrefix(prefixFlag)
 	if err != nil || prefix == auth.Everything && cmd.Flags().Changed("prefix") {

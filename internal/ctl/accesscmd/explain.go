@@ -13,8 +13,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -63,7 +61,7 @@ With --verb, the exit code is 4 unless the caller has all of those rights.`,
 	f.StringVar(&who.Role, "role", "", "ask about this role")
 	f.StringSliceVar(&verbNames, "verb", nil, "fail unless the caller has these rights")
 	cmd.MarkFlagsMutuallyExclusive("caller", "binding", "role")
-	complete.Verbs(cmd, verbsOnSecrets)
+	lookup.CompleteVerbs(cmd, verbsOnSecrets)
 	return cmd
 }
 
@@ -90,7 +88,7 @@ func callerID(ctx context.Context, c *client.Client, name string) (string, error
 }
 
 func explanation(w io.Writer, p dsv.Path, r dsv.Rights, lacking []string) {
-	output.Row(w, "caller", display.Subject(r))
+	output.Row(w, "caller", lookup.FormatSubject(r))
 	for _, claim := range claimTexts(r) {
 		output.Row(w, "claim", claim)
 	}

@@ -16,11 +16,9 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/signing"
 )
 
@@ -51,7 +49,7 @@ func (n policyKind) command(a *cmdutil.App) *cobra.Command {
 	commands := []*cobra.Command{n.put(a, update), n.delete(a), n.show(a)}
 	for _, cmd := range commands {
 		cmd.Example = "  dsvctl " + n.name + " " + cmd.Name() + " " + n.sample
-		cmd.ValidArgsFunction = complete.Argument(a, complete.ItemNames(n.name))
+		cmd.ValidArgsFunction = lookup.CompleteArgument(a, lookup.CompleteItemNames(n.name))
 	}
 	update.Example += " " + n.sampleFlags
 	if n.name == auth.RoleType {
@@ -68,7 +66,7 @@ func (n policyKind) command(a *cmdutil.App) *cobra.Command {
 func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cmdutil.Args(1, 1)
 	spec := n.flags(cmd.Flags())
-	var q prompt.Question
+	var q cmdutil.Question
 	q.Register(a, cmd)
 	return signing.Command(a, cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		if url := cmd.Flag("url"); url != nil && url.Changed && url.Value.String() == "" {
@@ -125,7 +123,7 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 }
 
 func (n policyKind) delete(a *cmdutil.App) *cobra.Command {
-	var q prompt.Question
+	var q cmdutil.Question
 	cmd := signing.Command(a, &cobra.Command{
 		Use: "delete " + n.arg, Short: "Delete " + n.one, Long: "Delete " + n.one + ".\n" + n.onDelete, Args: cmdutil.Args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -222,7 +220,7 @@ func (n policyKind) show(a *cmdutil.App) *cobra.Command {
 
 // reviewChange warns of what a change adds that may not work as it appears to, also in the bindings whose roles it changes.
 // If that grants more than it seems to, it asks for name. kept are those of the current items that are not deleted.
-func reviewChange(q *prompt.Question, name string, current, kept []policyfile.Item, wanted ...policyfile.Item) error {
+func reviewChange(q *cmdutil.Question, name string, current, kept []policyfile.Item, wanted ...policyfile.Item) error {
 	after := policyfile.Merge(kept, wanted)
 	for _, item := range wanted {
 		for _, warning := range item.Warnings {

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/signing"
 )
 
@@ -27,7 +27,7 @@ func warnOfOrdinaryBindings(ctx context.Context, a *cmdutil.App, changes []polic
 		return
 	}
 	policy, _ := c.Policy(ctx) // Without the verb observe, the roles stay unknown.
-	for _, l := range protection.Losses(auth.Listing{Policy: policy}, protected) {
+	for _, l := range preflight.Losses(auth.Listing{Policy: policy}, protected) {
 		if slices.Contains(ids, l.ID) {
 			a.Note("warning: %s is protected, so the binding %s cannot reach the secrets there: that needs an end-to-end issuer", l.Prefix, l.Name)
 		}

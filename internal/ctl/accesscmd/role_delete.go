@@ -11,17 +11,16 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/ctl/display"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 )
 
 // confirmDeletions asks before changes delete a role or an issuer that is in use, or a binding, whose logins are then revoked. It
 // names the tokens that lose a role even if it does not ask. current has the cluster's items.
 func confirmDeletions(
-	ctx context.Context, q prompt.Question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change,
+	ctx context.Context, q cmdutil.Question, observer *client.Client, current []policyfile.Item, changes ...policyfile.Change,
 ) error {
 	listTokens := sync.OnceValues(func() ([]dsv.Token, error) { return observer.FindTokens(ctx) })
 	var names, effects []string
@@ -41,7 +40,7 @@ func confirmDeletions(
 			if err != nil {
 				return err
 			}
-			affected := lists.FilterMap(tokens, func(t dsv.Token) (string, bool) { return display.Token(t), usesRole(t, c.Path) })
+			affected := lists.FilterMap(tokens, func(t dsv.Token) (string, bool) { return lookup.FormatToken(t), usesRole(t, c.Path) })
 			if len(affected) > 0 {
 				q.App.Note("warning: these tokens lose the role %s for good, even if you create it again:\n  %s", c.Path, strings.Join(affected, "\n  "))
 				users = append(users, output.Pluralize(len(affected), "token"))

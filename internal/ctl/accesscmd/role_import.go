@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -61,7 +60,7 @@ func roleImportCommand(a *cmdutil.App) *cobra.Command {
 	f.StringToStringVar(&o.IssuerURLs, "issuer-url", nil, "MOUNT=URL: the iss claim of a login's JWTs, if Vault does not know it")
 	f.StringToStringVar(&o.KeysFiles, "keys-file", nil, "MOUNT=FILE: the public keys for a login's JWTs")
 	f.StringToStringVar(&o.Audiences, "audience", nil, "MOUNT=AUDIENCE: the audience for Vault roles that have none")
-	complete.Words(cmd, "accept", excessKinds()...)
+	lookup.CompleteWords(cmd, "accept", excessKinds()...)
 	return cmd
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/signing"
 )
 
@@ -81,7 +80,7 @@ func confirmRules(ctx context.Context, a *cmdutil.App, role policyfile.Item) err
 }
 
 // confirmLostRules asks before an update of a role drops rules, unless it has new ones for the same secrets.
-func confirmLostRules(q *prompt.Question, change policyfile.Change) error {
+func confirmLostRules(q *cmdutil.Question, change policyfile.Change) error {
 	if change.Type != auth.RoleType {
 		return nil
 	}

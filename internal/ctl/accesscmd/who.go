@@ -16,8 +16,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/policyfile"
@@ -40,7 +38,7 @@ reaches only a part of them.
 
 The secrets need not exist. It needs a token with the observe right.`,
 		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		wanted, err := secretVerbs(verbNames)
 		if err != nil {
@@ -59,13 +57,13 @@ The secrets need not exist. It needs a token with the observe right.`,
 			output.Row(w, "WHO", "RIGHTS", "BY RULE", "NOTE")
 			for _, r := range all {
 				for _, e := range r.Rules {
-					output.Row(w, display.Subject(r), verbsText(e), ruleText(e), whoNote(r, e))
+					output.Row(w, lookup.FormatSubject(r), verbsText(e), ruleText(e), whoNote(r, e))
 				}
 			}
 		})
 	})
 	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "list only admins, and callers with one of these rights or presets")
-	complete.Verbs(cmd, verbsOnSecrets)
+	lookup.CompleteVerbs(cmd, verbsOnSecrets)
 	return cmd
 }
 

@@ -18,8 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -56,8 +54,8 @@ func (f *auditFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.caller, "caller", "", "only this token or login, by its id or name")
 	cmd.Flags().StringVar(&f.operation, "operation", "", "only one of "+strings.Join(operations, ", "))
 	cmd.Flags().StringVar(&f.outcome, "outcome", "", "only ok, failed, or an error code such as denied")
-	complete.Words(cmd, "operation", operations...)
-	complete.Words(cmd, "outcome", auditOutcomes()...)
+	lookup.CompleteWords(cmd, "operation", operations...)
+	lookup.CompleteWords(cmd, "outcome", auditOutcomes()...)
 }
 
 // auditOutcomes returns the values of --outcome. Nodes take any word, since their releases may differ.
@@ -143,7 +141,7 @@ The token needs the audit right.
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
   dsvctl audit list --outcome denied --since 24h
   dsvctl audit list -n team-a --caller ci -o json`,
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		f, err := auditFilter(a, flags, cmp.Or(list...))
 		if err != nil {
@@ -188,8 +186,8 @@ The token needs the audit right.
 func eventTable(w io.Writer, events []dsv.AuditEvent) {
 	output.Row(w, "TIME", "CALLER", "OPERATION", "SECRET", "VERSION", "OUTCOME", "COUNT", "FROM", "NODE", "NOTE")
 	for _, e := range events {
-		output.Row(w, output.FormatTime(e.Time), display.Caller(e.Caller, e.CallerName), string(e.Operation),
-			secretText(e.Namespace, e.Key, e.Summed), display.Version(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
+		output.Row(w, output.FormatTime(e.Time), lookup.FormatCaller(e.Caller, e.CallerName), string(e.Operation),
+			secretText(e.Namespace, e.Key, e.Summed), lookup.FormatVersion(e.Version), e.Outcome, strconv.FormatUint(e.Count, 10),
 			cmp.Or(e.Address, "-"), string(e.Gateway), eventNote(e))
 	}
 }

@@ -19,9 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
-	"github.com/dsvault/dsv/internal/ctl/lastread"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -74,7 +73,7 @@ func (o *behindOptions) check(cmd *cobra.Command) (err error) {
 			return err
 		}
 	}
-	if !lastread.Except(o.except).IsValid() {
+	if !lookup.ExceptReaders(o.except).IsValid() {
 		return cmdutil.Usage("--except has an empty or malformed pattern")
 	}
 	return cmdutil.RefuseFlags(cmd, "would hide the last reads, so it cannot be combined with --behind", "until")
@@ -149,7 +148,7 @@ func awaitedIn(answer dsv.AuditReaders, err error) string {
 	case err != nil:
 		return ""
 	case answer.Verdict == dsv.AuditSomebodyBehind:
-		return lastread.Names(answer.Behind)
+		return lookup.ReaderNames(answer.Behind)
 	case answer.Verdict == dsv.AuditUndecided && len(answer.Silent) > 0:
 		return "an answer from " + nodesText(answer.Silent)
 	}
@@ -205,7 +204,7 @@ func addDoubts(answer *dsv.AuditReaders) {
 func (o *behindOptions) leaveOut(answer *dsv.AuditReaders, since time.Time) {
 	for _, list := range readers.Lists(answer) {
 		*list = slices.DeleteFunc(*list, func(r dsv.AuditReader) bool {
-			return r.Last.Before(since) || lastread.Except(o.except).Matches(r) // Nodes round the time down to its minute.
+			return r.Last.Before(since) || lookup.ExceptReaders(o.except).Matches(r) // Nodes round the time down to its minute.
 		})
 	}
 }
@@ -223,8 +222,8 @@ func lastReadsTable(w io.Writer, list []dsv.AuditReader) {
 		output.Row(w, "SECRET", "READ BY", "REPLICA", "VERSION", "LAST READ", "NOTE")
 	}
 	for _, r := range list {
-		output.Row(w, r.Namespace+":"+r.Key, display.Caller(r.Caller, r.CallerName), cmp.Or(r.Replica, "-"),
-			display.Version(r.Version), output.FormatTime(r.Last), lastReadNote(r))
+		output.Row(w, r.Namespace+":"+r.Key, lookup.FormatCaller(r.Caller, r.CallerName), cmp.Or(r.Replica, "-"),
+			lookup.FormatVersion(r.Version), output.FormatTime(r.Last), lastReadNote(r))
 	}
 }
 
@@ -238,7 +237,7 @@ func lastReadNote(r dsv.AuditReader) string {
 		notes = append(notes, cmp.Or(r.State, "not a version of this secret now"))
 	}
 	if r.Version != 0 && r.Newest > r.Version {
-		notes = append(notes, "has also read version "+display.Version(r.Newest))
+		notes = append(notes, "has also read version "+lookup.FormatVersion(r.Newest))
 	}
 	if r.TokenEnded {
 		notes = append(notes, "its token is revoked or expired")
@@ -250,7 +249,7 @@ func lastReadNote(r dsv.AuditReader) string {
 func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) error {
 	o.warnOfMissingReads(a, answer, f)
 	if len(answer.Ended) > 0 {
-		a.Note("note: replicas whose logins have expired are not counted, since others have taken their place: %s", lastread.Names(answer.Ended))
+		a.Note("note: replicas whose logins have expired are not counted, since others have taken their place: %s", lookup.ReaderNames(answer.Ended))
 	}
 	if below := a.Settings.LayersBelow(f.Namespace); f.Key == "" && len(below) > 0 {
 		a.Note("note: secrets that come from a lower layer are left out: ask about %s: too", below[len(below)-1])
@@ -282,7 +281,7 @@ func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f
 }
 
 func (o *behindOptions) warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReaders, f dsv.AuditFilter) {
-	for _, doubt := range lastread.Doubts(answer.Uncertain) {
+	for _, doubt := range lookup.ReaderDoubts(answer.Uncertain) {
 		a.Note("WARNING: %s", doubt)
 	}
 	if o.hasPartialRights {

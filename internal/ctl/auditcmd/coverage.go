@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
-	"github.com/dsvault/dsv/internal/ctl/lastread"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -106,7 +106,7 @@ func checkHasSecrets(ctx context.Context, c *client.Client, f dsv.AuditFilter) e
 	if f.Namespace == "" {
 		return nil
 	}
-	answer, err := lastread.Ask(ctx, c, dsv.AuditFilter{Namespace: f.Namespace, Key: f.Key, Since: time.Now()})
+	answer, err := lookup.LastReads(ctx, c, dsv.AuditFilter{Namespace: f.Namespace, Key: f.Key, Since: time.Now()})
 	if answer.NoSecret {
 		return noSecretError(f)
 	}

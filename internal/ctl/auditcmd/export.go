@@ -9,10 +9,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/ctl/auditexport"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/exit"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
 )
 
@@ -22,7 +21,7 @@ const exportPollInterval = time.Second
 func auditExport(a *cmdutil.App) *cobra.Command {
 	var flags auditFlags
 	var follow bool
-	var cfg auditexport.Config
+	var cfg sinkConfig
 	cmd := a.Remote(&cobra.Command{
 		Use: "export", Short: "Write the records of all nodes as JSON lines or OCSF", Args: cmdutil.Args(0, 0),
 		Long: `Write one line for each record of each node. A read is recorded by the node that
@@ -44,7 +43,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 		switch {
 		case err != nil:
 			return err
-		case cfg.Format != auditexport.JSON && cfg.Format != auditexport.OCSF:
+		case cfg.Format != formatJSON && cfg.Format != formatOCSF:
 			return cmdutil.Usage("--format must be json or ocsf")
 		case cfg.File != "" && cfg.CursorFile != "" && outfile.Same(cfg.File, cfg.CursorFile):
 			return cmdutil.Usage("--out and --cursor name the same file")
@@ -52,7 +51,7 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 			return cmdutil.Usage("--until would skip later records permanently, so it cannot be combined with --follow or --cursor")
 		}
 		cfg.Stream = a.Stdout
-		sink, err := auditexport.Open(cfg)
+		sink, err := openSink(cfg)
 		if err != nil {
 			return err
 		}
@@ -73,10 +72,10 @@ Without --follow, the exit code is 6 if a node did not answer or has lost record
 	})
 	flags.register(cmd)
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "keep running, and write new records as they come")
-	cmd.Flags().StringVar((*string)(&cfg.Format), "format", string(auditexport.JSON), "json or ocsf")
+	cmd.Flags().StringVar((*string)(&cfg.Format), "format", string(formatJSON), "json or ocsf")
 	cmd.Flags().StringVar(&cfg.File, "out", "", "append to this file instead of standard output")
 	cmd.Flags().StringVar(&cfg.CursorFile, "cursor", "", "keep the progress in this file; --since applies only to the first run")
-	complete.Words(cmd, "format", string(auditexport.JSON), string(auditexport.OCSF))
+	lookup.CompleteWords(cmd, "format", string(formatJSON), string(formatOCSF))
 	return cmd
 }
 
@@ -84,7 +83,7 @@ type exporter struct {
 	app    *cmdutil.App
 	client *client.Client
 	filter dsv.AuditFilter
-	sink   *auditexport.Sink
+	sink   *exportSink
 
 	lost    bool   // A node has lost audit records.
 	problem string // why audit records are delayed now, or ""

@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/leaks"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
@@ -41,7 +40,7 @@ To look for a leaked value, use dsvctl scan.
 A newer version or another secret may have the same value. --compare lists every
 secret and field that still has one, in any namespace. It reads the exposed
 values and all current ones, which needs the list, read and history rights.
-` + display.AuditedReadsHelp + "\n\n" + auditExitCodes + `
+` + leaks.AuditedReadsHelp + "\n\n" + auditExitCodes + `
 It is also 6 if CALLER is not known, if the token may audit only a part of what
 you ask for, or if --compare could not read something.`,
 		Example: "  dsvctl audit exposed ci --compare\n  dsvctl audit exposed token:3f9c1a7be02d4c55 --since 2026-12-01",
@@ -87,7 +86,7 @@ you ask for, or if --compare could not read something.`,
 	o.registerTimes(cmd)
 	cmd.Flags().BoolVar(&o.current, "current", false, "only versions that are still current, or may be")
 	cmd.Flags().BoolVar(&o.compare, "compare", false, "list the secrets and fields that still have an exposed value")
-	cmd.Flags().StringSliceVar(&o.except, "except", nil, display.ExceptValuesUsage)
+	cmd.Flags().StringSliceVar(&o.except, "except", nil, leaks.ExceptValuesUsage)
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "accept a caller that is not known, such as a person who has never logged in")
 	return cmd
 }
@@ -145,7 +144,7 @@ func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 		if mayBeCurrent(r) {
 			replace = "yes"
 		}
-		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), display.Version(r.Version), cmp.Or(r.State, "unknown"),
+		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), lookup.FormatVersion(r.Version), cmp.Or(r.State, "unknown"),
 			replace, strconv.FormatUint(r.Count, 10), output.FormatTime(r.Last), cmp.Or(r.Caller, "-"), exposureNote(r))
 	}
 }
@@ -189,10 +188,10 @@ func (o exposedOptions) printRemaining(ctx context.Context, a *cmdutil.App, foun
 			if r.Live {
 				live = "yes"
 			}
-			output.Row(w, r.Name(), display.Version(r.Version), live, r.Exposed.NameWithVersion())
+			output.Row(w, r.Name(), lookup.FormatVersion(r.Version), live, r.Exposed.NameWithVersion())
 		}
 	})
-	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
+	incomplete := leaks.WarnOfUnread(a.Note, reader.Unread)
 	if len(found.Reads) > 0 {
 		a.Note("an exposed value works until you also revoke it in the system that accepts it")
 	}

@@ -8,8 +8,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
-	"github.com/dsvault/dsv/internal/ctl/lastread"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -25,7 +24,7 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 		a.Note("note: to see who still uses it, you need the audit right")
 		return
 	}
-	answer, err := lastread.Ask(ctx, c, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()})
+	answer, err := lookup.LastReads(ctx, c, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()})
 	if err != nil {
 		a.Note("WARNING: the audit log does not say who still uses it: %v", err)
 		return
@@ -36,13 +35,13 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 	if hit := slices.DeleteFunc(slices.Concat(answer.Behind, answer.Current), isSpared); len(hit) > 0 {
 		a.Note("WARNING: these callers may still use what you are about to destroy, because it is the last version that they read:")
 		for _, r := range hit[:min(len(hit), mostNamed)] {
-			a.Note("  %s: version %d, at %s", display.Reader(r.AuditUse), r.Version, output.FormatTime(r.Last))
+			a.Note("  %s: version %d, at %s", lookup.FormatReader(r.AuditUse), r.Version, output.FormatTime(r.Last))
 		}
 		if len(hit) > mostNamed {
 			a.Note("  and %d more", len(hit)-mostNamed)
 		}
 	}
-	for _, doubt := range lastread.Doubts(slices.DeleteFunc(answer.Uncertain, isSpared)) {
+	for _, doubt := range lookup.ReaderDoubts(slices.DeleteFunc(answer.Uncertain, isSpared)) {
 		a.Note("WARNING: %s", doubt)
 	}
 	if !readers.AreComplete(answer.AuditCoverage) {

@@ -16,8 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
@@ -45,7 +43,7 @@ Without --behind, it is 6 if the audit log has a gap in the time of the answer,
 or the token may audit only a part of the namespace.`,
 		Example: `  dsvctl audit readers team-a/app:DB_PASSWORD --since 30d
   dsvctl audit readers team-a/app: --behind --except alice --wait=10m`,
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		if name == "" {
 			return cmdutil.Usage("the name is empty: give NS:KEY, or NS: for a namespace")
@@ -105,7 +103,7 @@ func readersTable(w io.Writer, reads []dsv.AuditUse, ofNamespace bool) {
 		if r.MovedTo != "" && !ofNamespace {
 			note = "read as " + r.Namespace + ":" + r.Key + ", " + note
 		}
-		row(secretText(r.Namespace, r.Key, r.Summed), display.Caller(r.Caller, r.CallerName), display.Version(r.Version),
+		row(secretText(r.Namespace, r.Key, r.Summed), lookup.FormatCaller(r.Caller, r.CallerName), lookup.FormatVersion(r.Version),
 			strconv.FormatUint(r.Count, 10), output.FormatTime(r.First), output.FormatTime(r.Last), note)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -111,7 +110,7 @@ func showUnusedSecrets(ctx context.Context, a *cmdutil.App, c *client.Client, si
 	err = a.Print(answer, func(w io.Writer) {
 		output.Row(w, "SECRET", "VERSION", "LAST READ")
 		for _, s := range unused {
-			output.Row(w, s.Namespace+":"+s.Key, display.Version(s.Version), output.FormatTime(s.LastRead))
+			output.Row(w, s.Namespace+":"+s.Key, lookup.FormatVersion(s.Version), output.FormatTime(s.LastRead))
 		}
 	})
 	if len(unused) > 0 {

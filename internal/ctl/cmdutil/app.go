@@ -1,5 +1,5 @@
-// Package cmdutil is the core that all commands of dsvctl share: the streams, the settings, the client, printing and
-// the report of errors. It imports no group of commands.
+// Package cmdutil is the core that all commands of dsvctl share: the streams, the settings, the client, questions,
+// printing and the report of errors. It imports no group of commands.
 package cmdutil
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/run"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
 // App is what every command shares: the streams, the environment, the global flags and the credentials. A command keeps
@@ -24,7 +24,7 @@ type App struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	StdinRead      bool // A "-" on the command line has consumed Stdin.
-	Waiting        *waiting.Notice
+	Waiting        *terminal.Notice
 	meter          *output.Meter
 	stepLog        *stepLog            // see ReportsSteps
 	warnOfLag      func(time.Duration) // nil unless the command reads with --consistency local

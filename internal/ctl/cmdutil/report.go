@@ -14,9 +14,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
 	"github.com/dsvault/dsv/internal/ctl/exit"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/run"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
 // Report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
@@ -32,7 +32,7 @@ func (a *App) Report(ctx context.Context, err error) int {
 	if ended, ok := errors.AsType[run.Exit](err); ok {
 		return ended.Code
 	}
-	if errors.Is(err, waiting.ErrInterrupted) {
+	if errors.Is(err, terminal.ErrInterrupted) {
 		return exit.Interrupted
 	}
 	if failed, ok := errors.AsType[*run.StartError](err); ok {
@@ -89,7 +89,7 @@ func (a *App) ShowError(ctx context.Context, err error) { a.Report(ctx, err) }
 // hintOfMode returns the hint for an error whose usual hint would mislead under a protected prefix, or "".
 func hintOfMode(a *App, e *dsv.Error) string {
 	switch {
-	case errors.Is(e, protection.ErrNotSent):
+	case errors.Is(e, preflight.ErrNotSent):
 		return "dsvctl context list shows the end-to-end contexts. If another cluster has this address now, delete " +
 			contexts.For(a.Getenv).LearnedPath()
 	case e.Code != dsv.CodeUnauthenticated || !a.Settings.HasToken():

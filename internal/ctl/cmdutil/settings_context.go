@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/project"
-	"github.com/dsvault/dsv/internal/ctl/protection"
 	"github.com/dsvault/dsv/internal/ctl/run"
 )
 
@@ -42,9 +42,9 @@ func loadContext(a *App, file Options) Options {
 }
 
 // ProtectionMemory returns the store in which the contexts remember this cluster's fingerprint and protected prefixes.
-func ProtectionMemory(a *App) *protection.Cache {
+func ProtectionMemory(a *App) *preflight.ProtectionCache {
 	s := &a.Settings
-	return &protection.Cache{
+	return &preflight.ProtectionCache{
 		File: contexts.For(a.Getenv), Addr: slices.Concat(s.Addr, s.Context.Addr), Note: a.Note,
 		QueriesGateway: s.Context.Name != "", Fingerprint: s.Fingerprint, PinnedBy: s.PinnedBy,
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/ctl/oidc"
-	"github.com/dsvault/dsv/internal/ctl/savedlogin"
 )
 
 // loginOptions are the keys of the configuration file that say how to log in.
@@ -55,11 +54,11 @@ func loadLogin(a *App, file loginOptions) {
 }
 
 // SavedLogins returns the file in which dsvctl login keeps the login for this cluster and mode.
-func (a *App) SavedLogins() savedlogin.File {
+func (a *App) SavedLogins() oidc.LoginFile {
 	if a.Settings.Context.Name != "" { // Its login also counts if --addr picks one of its nodes.
-		return savedlogin.For(a.Settings.Context.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
+		return oidc.LoginFileFor(a.Settings.Context.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
 	}
-	return savedlogin.For(a.Settings.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
+	return oidc.LoginFileFor(a.Settings.Addr, a.Getenv, a.Note).InMode(a.Settings.Fingerprint)
 }
 
 // HasToken reports whether a token or a token file is set.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
 )
 
 // startWaitNotice makes the command print a notice if it takes long. The returned context carries the notice.
@@ -15,7 +14,7 @@ func startWaitNotice(ctx context.Context, a *App) context.Context {
 		return ctx
 	}
 	stderr := a.Stderr
-	ctx, a.Waiting = waiting.Start(ctx, func() {
+	ctx, a.Waiting = terminal.StartNotice(ctx, func() {
 		output.Note(stderr, "dsvctl: still working, or waiting for an answer; Ctrl-C ends it")
 	})
 	return ctx

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
 func TestASlowCommandShowsAWaitNotice(t *testing.T) {
@@ -26,7 +26,7 @@ func TestASlowCommandShowsAWaitNotice(t *testing.T) {
 			}
 		}
 		slowInput := func(ctx context.Context) {
-			_, _ = waiting.Await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
+			_, _ = terminal.Await(ctx, func() (time.Time, error) { return <-time.After(time.Minute), nil })
 		}
 		a := &App{Stdout: os.Stdout, Stderr: log, Getenv: func(string) string { return "" }}
 		ctx := startWaitNotice(t.Context(), a)

@@ -14,8 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/contexts"
 	"github.com/dsvault/dsv/internal/ctl/oidc"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
-	"github.com/dsvault/dsv/internal/ctl/savedlogin"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -26,7 +24,7 @@ type contextAdder struct {
 	app      *cmdutil.App
 	mode     modeFlags
 	update   bool
-	question prompt.Question
+	question cmdutil.Question
 }
 
 // namesFile reports whether the last argument is a file. A single argument counts as a name wherever it can be one.
@@ -117,7 +115,7 @@ func (d *contextAdder) checkSeparate(s *contexts.Set, e contexts.Export) error {
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, "the context "+e.Name+" exists already, and a file cannot change an existing context. "+
 			"Choose another name with dsvctl context add NAME FILE, or first run dsvctl context delete "+e.Name)
 	}
-	saved, loggedIn := savedlogin.For(e.Addr, d.app.Getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
+	saved, loggedIn := oidc.LoginFileFor(e.Addr, d.app.Getenv, func(string, ...any) {}).InMode(e.Fingerprint).Load()
 	if loggedIn && !contexts.Addrs(saved.Addr).Covers(e.Addr) {
 		logout := "dsvctl logout --addr " + saved.Addr[0]
 		if e.Fingerprint != "" {
@@ -134,7 +132,7 @@ func (d *contextAdder) confirmTrust(ctx context.Context, e contexts.Export) erro
 	if !d.question.IsTyped() {
 		return nil
 	}
-	return prompt.Accept(ctx, d.app, "This cluster will get your login or token, and the secrets that you store.")
+	return cmdutil.AskToAccept(ctx, d.app, "This cluster will get your login or token, and the secrets that you store.")
 }
 
 // rememberProvider saves the provider for dsvctl login. Logins belong to addresses, so it saves none for a cluster that
@@ -143,7 +141,7 @@ func (d *contextAdder) rememberProvider(ctx context.Context, before *contexts.Se
 	addr := e.Addr
 	sharesAddress := func(name string) bool { return before.Contexts[name].Addr.Overlaps(addr) }
 	isKnown := d.app.Settings.Addr.Overlaps(addr) || slices.ContainsFunc(before.Names(), sharesAddress)
-	if !isKnown && savedlogin.For(addr, d.app.Getenv, d.app.Note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
+	if !isKnown && oidc.LoginFileFor(addr, d.app.Getenv, d.app.Note).InMode(e.Fingerprint).SetFirstProvider(ctx, p) {
 		return ""
 	}
 	flags := " --provider " + setup.ShellWord(p.URL) + " --client-id " + setup.ShellWord(p.ClientID)

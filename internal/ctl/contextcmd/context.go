@@ -1,4 +1,5 @@
-// Package contextcmd implements dsvctl context and dsvctl setup, which save the settings of clusters and of projects.
+// Package contextcmd implements the commands that say which cluster a user works with, and as whom: dsvctl context,
+// setup, login, logout and whoami.
 package contextcmd
 
 import (
@@ -14,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/signing"
@@ -150,7 +151,7 @@ func contextOfFlags(a *cmdutil.App, c contexts.Context, mode modeFlags) (context
 func contextUse(a *cmdutil.App) *cobra.Command {
 	var none bool
 	cmd := &cobra.Command{
-		Use: "use NAME", Short: "Make a context the current one", Args: cmdutil.Args(0, 1), ValidArgsFunction: complete.Contexts(a),
+		Use: "use NAME", Short: "Make a context the current one", Args: cmdutil.Args(0, 1), ValidArgsFunction: lookup.CompleteContexts(a),
 		Example: "  dsvctl context use prod",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if none == (len(list) > 0) {
@@ -171,7 +172,7 @@ func contextUse(a *cmdutil.App) *cobra.Command {
 
 func contextDelete(a *cmdutil.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Forget a context", Args: cmdutil.Args(1, 1), ValidArgsFunction: complete.Contexts(a),
+		Use: "delete NAME", Short: "Forget a context", Args: cmdutil.Args(1, 1), ValidArgsFunction: lookup.CompleteContexts(a),
 		Long:    "Forget a context. Its files stay, and so does a saved login: dsvctl logout ends that.",
 		Example: "  dsvctl context delete staging",
 		RunE: func(cmd *cobra.Command, list []string) error {

@@ -11,9 +11,8 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
-	"github.com/dsvault/dsv/internal/ctl/logincmd"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/oidc"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
@@ -28,7 +27,7 @@ func contextExport(a *cmdutil.App) *cobra.Command {
 	x := &contextExporter{app: a}
 	cmd := &cobra.Command{
 		Use: "export [NAME]", Short: "Print a file with which a colleague can add a context", Args: cmdutil.Args(0, 1),
-		ValidArgsFunction: complete.Contexts(a),
+		ValidArgsFunction: lookup.CompleteContexts(a),
 		Long: `Print the addresses, the CA, the audience and the fingerprint of a context, and the
 provider of your last login there. The result has no credential, path or command. A
 colleague reads it with dsvctl context add FILE. Without NAME, take the context in use.`,
@@ -92,7 +91,7 @@ func (x *contextExporter) choose(list []string) (err error) {
 func (x *contextExporter) login() (*contexts.Login, error) {
 	x.app.Settings.Fingerprint = x.app.Settings.Context.Fingerprint // The context may be another than the one in use.
 	x.app.Settings.Login.Audience = x.app.Settings.Context.Audience
-	p := logincmd.ChooseProvider(x.app, x.provider)
+	p := chooseProvider(x.app, x.provider)
 	switch {
 	case p.URL == "" && (x.provider.ClientID != "" || x.provider.CAFile != ""):
 		return nil, cmdutil.Usage("--client-id and --provider-ca need --provider")

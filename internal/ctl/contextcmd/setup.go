@@ -17,7 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/contexts"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/project"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
@@ -223,7 +222,7 @@ func (s *setupRun) confirm(ctx context.Context, f project.File) error {
 	if !terminal.Is(s.app.Stdin) {
 		return cmdutil.Usage("to accept these settings, give --yes")
 	}
-	return prompt.Accept(ctx, s.app, "Programs that you start here with dsvctl run will get these secrets.")
+	return cmdutil.AskToAccept(ctx, s.app, "Programs that you start here with dsvctl run will get these secrets.")
 }
 
 // rows shows every setting, since accepting a file covers all of them.

@@ -17,7 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/run"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
@@ -88,7 +87,7 @@ without your settings. Any other editor may keep copies of its own.` + storingLa
 			if !terminal.Is(a.Stdin) || ctx.Err() != nil {
 				return exit.Error(code)
 			}
-			if answer, err := prompt.Line(ctx, a, "Edit again? If not, your unsaved changes "+
+			if answer, err := cmdutil.AskLine(ctx, a, "Edit again? If not, your unsaved changes "+
 				"are lost. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
 				return exit.Error(code)
 			}

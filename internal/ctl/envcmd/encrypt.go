@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/outfile"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -89,7 +88,7 @@ func (o *encryptOptions) marked(ctx context.Context, a *cmdutil.App, name string
 		return nil, nil, err
 	}
 	e.Update = o.update
-	marked, err := waiting.Await(ctx, func() (*resolve.File, error) { return o.planner(a).Mark(e, chosen, values) })
+	marked, err := terminal.Await(ctx, func() (*resolve.File, error) { return o.planner(a).Mark(e, chosen, values) })
 	return marked, values, err
 }
 

@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/envplan"
 	"github.com/dsvault/dsv/internal/ctl/fallback"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
@@ -80,7 +80,7 @@ GitHub, that check is based only on their documentation.`,
 	o.offline.Register(a, cmd)
 	o.AtFlag(cmd, "use the values as they were at this time")
 	cmd.Flags().StringVar(&o.dialect, "format", "smart", strings.Join(dotenv.Dialects(), ", "))
-	complete.Words(cmd, "format", dotenv.Dialects()...)
+	lookup.CompleteWords(cmd, "format", dotenv.Dialects()...)
 	return cmd
 }
 

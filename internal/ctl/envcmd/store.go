@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/envplan"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
@@ -28,7 +27,7 @@ type storeOptions struct {
 	fromEnv  bool
 	literal  bool // a value is meant as it is written
 	update   bool
-	question prompt.Question
+	question cmdutil.Question
 	template envplan.Destination
 }
 

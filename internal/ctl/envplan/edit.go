@@ -11,10 +11,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/ctl/lifetime"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -141,7 +140,7 @@ const changedMeanwhileDetail = "was changed by somebody else meanwhile: if you s
 // store writes ops unless one of their secrets has changed.
 // After such a conflict, the next attempt accepts that secret as it was at the offset now.
 func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now dsv.Position) error {
-	err := unchanged.Batch(ed.since, ops, func(ops []dsv.Op) error { return lifetime.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops) })
+	err := preflight.BatchIfUnchanged(ed.since, ops, func(ops []dsv.Op) error { return preflight.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops) })
 	if dsv.CodeOf(err) != dsv.CodeVersionMismatch || dsv.AsError(err).Index > len(ops) {
 		return err
 	}

@@ -1,5 +1,5 @@
 // Package leaks finds where the values of secrets are: in files and streams, or in other secrets. It compares in this
-// process, so no node learns a hash of a value, and it writes nothing to disk.
+// process, so no node learns a hash of a value, and it writes nothing to disk. It implements dsvctl scan.
 package leaks
 
 import (
@@ -13,9 +13,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
-	"github.com/dsvault/dsv/internal/ctl/notsecret"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Version is a version of a secret with its value.
@@ -24,7 +24,7 @@ type Version struct {
 	Number uint64
 	Live   bool
 	Value  dsv.Secret
-	Mark   notsecret.Mark // of the secret
+	Mark   match.NotSecretMark // of the secret
 }
 
 // Unread is something that a result does not cover, and the reason.
@@ -91,7 +91,7 @@ func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
 	denied := me.AllowNamespace(auth.List, tree.Namespace())
 	if below {
 		denied = me.AllowTree(auth.List, tree)
-		if hidden := protection.Of(r.Client, id).Hidden(tree.String()); len(hidden) > 0 {
+		if hidden := preflight.ProtectionOf(r.Client, id).Hidden(tree.String()); len(hidden) > 0 {
 			r.Unread = append(r.Unread, Unread{fmt.Sprint(hidden), "protected secrets need an end-to-end context"})
 		}
 	}
@@ -114,7 +114,7 @@ func (r *Reader) get(ctx context.Context, v Version) ([]Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	mark := notsecret.Of(found.Labels)
+	mark := match.MarkOf(found.Labels)
 	return []Version{{Path: v.Path, Number: found.Version, Live: found.State == dsv.VersionCurrent, Value: found.Value, Mark: mark}}, nil
 }
 

@@ -1,5 +1,5 @@
 // Package lookup makes the read-only requests that several groups of commands need: for names of secrets, tokens, the
-// policy and members.
+// policy, members and readers. It formats their answers alike for all commands, and offers them to shell completion.
 package lookup
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Names lists the secrets of a namespace. If recursive is set, it includes the namespaces below, and "" and "/" stand
@@ -55,7 +55,7 @@ func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns st
 	denied := me.AllowNamespace(auth.List, tree.Namespace())
 	if recursive {
 		denied = me.AllowTree(auth.List, tree)
-		WarnOfHidden(a, protection.Of(c, id), tree.String())
+		WarnOfHidden(a, preflight.ProtectionOf(c, id), tree.String())
 	}
 	if denied != nil {
 		a.Note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
@@ -64,7 +64,7 @@ func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns st
 }
 
 // WarnOfHidden warns of the protected prefixes in a tree that this client cannot see.
-func WarnOfHidden(a *cmdutil.App, view protection.View, tree string) {
+func WarnOfHidden(a *cmdutil.App, view preflight.Protection, tree string) {
 	if hidden := view.Hidden(tree); len(hidden) > 0 {
 		a.Note("WARNING: the protected secrets of %v are left out: you need an end-to-end context to see them", hidden)
 	}

@@ -1,5 +1,6 @@
 // Package oidc gets a user's ID token from an OpenID provider: in a browser on this machine (RFC 8252, with PKCE), with
 // a code on another device (RFC 8628), or by a refresh token. It does not verify the ID token; the nodes do.
+// It also keeps the logins of dsvctl login in a file, and renews them for later commands.
 package oidc
 
 import (

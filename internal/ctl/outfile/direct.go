@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
 // Direct is a pipe, or a file that only its owner can read. Unlike a File it has no temporary file, is no terminal or
@@ -66,7 +66,7 @@ func openPipe(ctx context.Context, name string) (*os.File, error) {
 	if err := checkDirect(name, info, disk.Perm(name, info), inherited); err != nil {
 		return nil, err
 	}
-	f, err := waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }) // It waits for a reader.
+	f, err := terminal.Await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY, 0) }) // It waits for a reader.
 	return f, WriteError(name, err)
 }
 
@@ -90,7 +90,7 @@ func checkDirect(name string, info fs.FileInfo, perm fs.FileMode, inherited bool
 
 // Commit writes b. After an error, Discard removes a file that OpenDirect has created.
 func (d *Direct) Commit(ctx context.Context, b []byte) error {
-	_, err := waiting.Await(ctx, func() (int, error) { return d.f.Write(b) }) // A pipe waits for its reader.
+	_, err := terminal.Await(ctx, func() (int, error) { return d.f.Write(b) }) // A pipe waits for its reader.
 	if err == nil && d.created {
 		err = cmp.Or(d.f.Sync(), d.f.Close())
 	}

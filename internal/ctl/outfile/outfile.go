@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
 
 // File is a file that is ready to be written: it is open, and its space is reserved, so that Commit is unlikely to fail.
@@ -75,7 +75,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
 			t.f, err = duplicate(fd, name)
 			return t, WriteError(name, err)
 		}
-		t.f, err = waiting.Await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
+		t.f, err = terminal.Await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
 		return t, WriteError(name, err)
 	case mode == 0:
 		mode = disk.Perm(path, was)
@@ -137,7 +137,7 @@ func OthersCanRead(f *os.File) bool {
 
 // WriteError converts an error of writing for the user, with the file name that they gave. It returns nil for nil.
 func WriteError(name string, err error) error {
-	if err == nil || errors.Is(err, waiting.ErrInterrupted) {
+	if err == nil || errors.Is(err, terminal.ErrInterrupted) {
 		return err
 	}
 	if p, ok := errors.AsType[*fs.PathError](err); ok {

@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 func TestARefusalSaysWhetherTheValueWasSent(t *testing.T) {
-	for _, cause := range []error{nil, protection.ErrNotSent} {
+	for _, cause := range []error{nil, preflight.ErrNotSent} {
 		w := httptest.NewRecorder()
 		sendError(w, &dsv.Error{Kind: dsv.KindDenied, Code: dsv.CodeProtected, Detail: "pay is protected", Err: cause})
 		if strings.Contains(w.Body.String(), "not sent") != (cause != nil) {

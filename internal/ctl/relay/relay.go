@@ -1,4 +1,4 @@
-// Package relay serves the web console on loopback, and passes its requests on to a cluster.
+// Package relay implements dsvctl ui, which serves the web console on loopback and passes its requests on to a cluster.
 //
 // The browser never gets the token. It exchanges a ticket, which works once, for a session key, which only this process
 // knows. There is no cookie, because browsers send those to every port of a host.
@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/console"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // maxBody has room for the largest batch in base64.
@@ -174,8 +174,8 @@ func send(w http.ResponseWriter, status int, body []byte) {
 
 func sendError(w http.ResponseWriter, e *dsv.Error) {
 	problem := e.Problem("")
-	if errors.Is(e, protection.ErrNotSent) { // Without this, the user would have to assume that the value was exposed.
-		problem.Detail += ": " + protection.ErrNotSent.Error()
+	if errors.Is(e, preflight.ErrNotSent) { // Without this, the user would have to assume that the value was exposed.
+		problem.Detail += ": " + preflight.ErrNotSent.Error()
 	}
 	body, _ := json.Marshal(problem) // Plain fields always encode.
 	send(w, e.Kind.Status(), body)

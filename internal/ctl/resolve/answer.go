@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/ctl/notsecret"
+	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
@@ -21,7 +21,7 @@ type Answer struct {
 	Expires time.Time         `json:"expires,omitzero"` // when the first of the values expires
 
 	// Marks has the labels that mark values as no secret, by NS:KEY. It is nil if nobody has asked for them.
-	Marks map[string]notsecret.Mark `json:"marks,omitempty"`
+	Marks map[string]match.NotSecretMark `json:"marks,omitempty"`
 
 	absent []string // the IDs of secrets that the cluster does not have, or does not give
 }

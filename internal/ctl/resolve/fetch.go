@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/ctl/lifetime"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -36,7 +36,7 @@ func (s *Scope) Fetch(
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
 		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key]}
 	})
-	got, err := lifetime.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
+	got, err := preflight.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):
 		return dsv.Env{}, ErrOtherFile

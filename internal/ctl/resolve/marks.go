@@ -11,13 +11,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/ctl/notsecret"
+	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // Mark returns the mark of the secret that has given r its value. It is empty unless the values were read WithMarks.
-func (s *Scope) Mark(r dotenv.Ref) notsecret.Mark { return s.marks[s.pathOf(r).String()] }
+func (s *Scope) Mark(r dotenv.Ref) match.NotSecretMark { return s.marks[s.pathOf(r).String()] }
 
 func (s *Scope) pathOf(r dotenv.Ref) dsv.Path {
 	return dsv.Path{NS: s.withLayer(r).In(s.NS, s.At).NS, Key: r.Key}
@@ -27,7 +27,7 @@ func (s *Scope) pathOf(r dotenv.Ref) dsv.Path {
 // A failure costs only marks, so it must not keep a program from starting.
 func (s *Scope) findMarks(
 	ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref, answers []dsv.Reference,
-) map[string]notsecret.Mark {
+) map[string]match.NotSecretMark {
 	read := map[dsv.Path]uint64{}
 	for i, answer := range answers {
 		if answer.State != dsv.RefFound {
@@ -37,9 +37,9 @@ func (s *Scope) findMarks(
 		path := s.pathOf(refs[i])
 		read[path] = min(answer.Version, cmp.Or(read[path], answer.Version))
 	}
-	finder := markFinder{client: c, consistency: s.Consistency, marks: map[string]notsecret.Mark{}}
+	finder := markFinder{client: c, consistency: s.Consistency, marks: map[string]match.NotSecretMark{}}
 	if err := finder.find(ctx, read); err != nil {
-		note("note: could not read the labels %s, so those values are masked too: %v", notsecret.Label, err)
+		note("note: could not read the labels %s, so those values are masked too: %v", match.NotSecretLabel, err)
 	}
 	return finder.marks
 }
@@ -49,7 +49,7 @@ type markFinder struct {
 	consistency dsv.Consistency
 
 	mu    sync.Mutex
-	marks map[string]notsecret.Mark
+	marks map[string]match.NotSecretMark
 }
 
 // find lists the marked secrets of each namespace. With the right read alone, labels come only with a value, so it
@@ -86,7 +86,7 @@ func (f *markFinder) get(ctx context.Context, path dsv.Path, version uint64) err
 }
 
 func (f *markFinder) list(ctx context.Context, ns dsv.Namespace) error {
-	marked, _ := dsv.LabelsOf(map[string]string{notsecret.Label: ""}) // The name is valid.
+	marked, _ := dsv.LabelsOf(map[string]string{match.NotSecretLabel: ""}) // The name is valid.
 	o := dsv.ListOptions{Labels: marked, Deleted: true, Limit: dsv.MaxList, Consistency: f.consistency}
 	for {
 		page, err := f.client.List(ctx, ns, &o)
@@ -103,7 +103,7 @@ func (f *markFinder) list(ctx context.Context, ns dsv.Namespace) error {
 func (f *markFinder) add(secret string, labels dsv.Labels) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if mark := notsecret.Of(labels); mark != "" {
+	if mark := match.MarkOf(labels); mark != "" {
 		f.marks[secret] = mark
 	}
 }

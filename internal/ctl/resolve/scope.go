@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/notsecret"
+	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -42,12 +42,12 @@ type Scope struct {
 	// Unused has the layers that the last read has found never to have had a secret.
 	Unused []dsv.Namespace
 
-	overlays  []overlay                  // see [File.Combine]
-	rotated   map[relativeVersion]uint64 // see findRotated
-	keyLayers map[dsv.Key]dsv.Namespace  // of the keys that come from a fallback
-	unchecked []dsv.Namespace            // see warnOfUnchecked
-	known     map[string]dsv.Secret      // values that were read or are to be stored; see dotenv.Lookup
-	marks     map[string]notsecret.Mark  // as in Answer
+	overlays  []overlay                      // see [File.Combine]
+	rotated   map[relativeVersion]uint64     // see findRotated
+	keyLayers map[dsv.Key]dsv.Namespace      // of the keys that come from a fallback
+	unchecked []dsv.Namespace                // see warnOfUnchecked
+	known     map[string]dsv.Secret          // values that were read or are to be stored; see dotenv.Lookup
+	marks     map[string]match.NotSecretMark // as in Answer
 
 	absent    []string            // as in Answer
 	previewed map[dsv.Key]*uint64 // the versions that [File.Preview] has seen

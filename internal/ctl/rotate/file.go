@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
-	"github.com/dsvault/dsv/internal/ctl/lastread"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/rotate/command"
 	"github.com/dsvault/dsv/internal/ctl/rotate/mysql"
 	"github.com/dsvault/dsv/internal/ctl/rotate/postgres"
@@ -35,12 +35,12 @@ const (
 type Entry struct {
 	Secret         dsv.Path
 	Record         dsv.Path
-	Target         target.Target   // nil for a random value, which needs no rotation record either
-	Every          time.Duration   // from one publication to the next rotation
-	Wait           time.Duration   // how long callers that use the password which a rotation revokes are no failure
-	Except         lastread.Except // callers that hold no rotation back
-	Grace          time.Duration   // after that, until the secret is overdue
-	Timeout        time.Duration   // of each step at the target
+	Target         target.Target        // nil for a random value, which needs no rotation record either
+	Every          time.Duration        // from one publication to the next rotation
+	Wait           time.Duration        // how long callers that use the password which a rotation revokes are no failure
+	Except         lookup.ExceptReaders // callers that hold no rotation back
+	Grace          time.Duration        // after that, until the secret is overdue
+	Timeout        time.Duration        // of each step at the target
 	PasswordFormat PasswordFormat
 }
 

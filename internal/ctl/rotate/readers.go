@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/ctl/lastread"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -61,7 +61,7 @@ func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 	if err != nil {
 		return err
 	}
-	answer, err := lastread.Ask(ctx, cmp.Or(j.Audit, j.client), filterFor(j.Secret, since))
+	answer, err := lookup.LastReads(ctx, cmp.Or(j.Audit, j.client), filterFor(j.Secret, since))
 	if err != nil {
 		return err
 	}
@@ -78,16 +78,16 @@ func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 	behind := ofPrograms(slices.Concat(answer.Behind, answer.Current, silent), toRevoke.mayBeUsedBy)
 	isReplaced := readers.Replaced(answer.Current)
 	behind = append(behind, slices.DeleteFunc(ofPrograms(answer.Ended, toRevoke.mayBeUsedBy), isReplaced)...)
-	j.result.Notes = lastread.Doubts(shared)
+	j.result.Notes = lookup.ReaderDoubts(shared)
 	if servers := ofPrograms(behind, toRevoke.acceptsBoth); j.Target == nil && len(servers) > 0 {
 		j.result.Notes = append(j.result.Notes,
-			lastread.Names(servers)+" read the previous value along with the current one, as servers do, so rotation does not wait for that")
+			lookup.ReaderNames(servers)+" read the previous value along with the current one, as servers do, so rotation does not wait for that")
 		behind = slices.DeleteFunc(behind, toRevoke.acceptsBoth)
 	}
 	j.result.Readers = lists.Map(behind, func(r dsv.AuditReader) dsv.AuditUse { return r.AuditUse })
 
 	if summed := ofPrograms(answer.Uncertain, func(r dsv.AuditReader) bool { return r.Summed }); len(summed) > 0 {
-		return fmt.Errorf("%s. If they do not use it, add them to except in the file", lastread.Doubts(summed)[0])
+		return fmt.Errorf("%s. If they do not use it, add them to except in the file", lookup.ReaderDoubts(summed)[0])
 	}
 	switch coverage := answer.AuditCoverage; {
 	case readers.AreComplete(coverage):

@@ -1,4 +1,4 @@
-// Package rotate gives secrets new passwords on a schedule, as a client of the cluster.
+// Package rotate implements dsvctl rotate, which gives secrets new passwords on a schedule, as a client of the cluster.
 //
 // A secret has the password that programs use. Its rotation record (in this package, just "record") is a second secret,
 // which has the rotation that is under way or was the last. A worker stores the new password in the record, sets it at
@@ -18,7 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // maxConcurrentJobs is how many secrets a run works on at a time.
@@ -78,7 +78,7 @@ func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Rep
 type runner struct {
 	Options
 	client     *client.Client
-	view       protection.View
+	view       preflight.Protection
 	noDueDates atomic.Bool // The cluster has refused a due date.
 	mayDetach  atomic.Bool // The cluster is below meta.AttachedLevel.
 }
@@ -88,7 +88,7 @@ func (p *runner) changesNothing() bool { return p.DryRun || p.Check }
 func (p *runner) each(ctx context.Context, entries []Entry, do func(*job, context.Context) error) (Report, error) {
 	// This call also keeps each secret from waiting in turn for a cluster that is down.
 	var err error
-	if p.view, err = protection.Fetch(ctx, p.client); err != nil {
+	if p.view, err = preflight.FetchProtection(ctx, p.client); err != nil {
 		return Report{}, err
 	}
 	report := Report{Secrets: make([]Result, len(entries))}

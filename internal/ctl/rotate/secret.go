@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // dueTolerance is how far a due date may differ from the schedule before a run corrects it.
@@ -117,7 +117,7 @@ func (j *job) publish(ctx context.Context, last currentVersion, value dsv.Secret
 	dated.Metadata = &dsv.MetadataChange{Labels: j.labels()}
 
 	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Secret, value, o) }
-	written, err := unchanged.Write(last.Position, dated, put)
+	written, err := preflight.WriteIfUnchanged(last.Position, dated, put)
 	for _, fewer := range []*client.WriteOptions{&marked, bare} {
 		if dsv.KindOf(err) == dsv.KindInvalid { // Nothing was written.
 			written, err = put(fewer)
@@ -146,7 +146,7 @@ func (j *job) updateDueDate(ctx context.Context, secret currentVersion, publishe
 	set := func(o *client.WriteOptions) (dsv.Written, error) {
 		return j.client.SetMetadata(ctx, j.Secret, change, o)
 	}
-	switch _, err := unchanged.Write(secret.Position, *ifVersion(secret.Version), set); {
+	switch _, err := preflight.WriteIfUnchanged(secret.Position, *ifVersion(secret.Version), set); {
 	case err == nil, dsv.KindOf(err) == dsv.KindPrecondition: // A newer version brings its own date.
 	case dsv.KindOf(err) == dsv.KindInvalid, isAbsent(err): // Below level 4, a node may lack the route.
 		j.noDueDates.Store(true)

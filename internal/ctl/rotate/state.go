@@ -14,8 +14,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/rotate/target"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
@@ -135,9 +135,9 @@ func (j *job) storeRecord(ctx context.Context, s *state, r rotationRecord) error
 	labeled.Force = true // The next version number shuts out the other workers.
 	labeled.Metadata = attachment.Under(j.root())
 	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
-	written, err := unchanged.Write(s.stored.Position, labeled, put)
+	written, err := preflight.WriteIfUnchanged(s.stored.Position, labeled, put)
 	if dsv.KindOf(err) == dsv.KindInvalid { // The cluster's level has no labels, and nothing was written.
-		written, err = unchanged.Write(s.stored.Position, bare, put)
+		written, err = preflight.WriteIfUnchanged(s.stored.Position, bare, put)
 	}
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // These are the events of a [Change].
@@ -81,7 +81,7 @@ type Watcher struct {
 	Below     bool
 	Note      output.NoteFunc
 	// OnHidden is called, only with Below, whenever the set of protected prefixes that the watch leaves out has changed.
-	OnHidden func(view protection.View, tree string)
+	OnHidden func(view preflight.Protection, tree string)
 
 	hidden          dsv.Protected
 	hiddenCheckedAt time.Time // when findHidden last queried the protected prefixes
@@ -162,7 +162,7 @@ func (w *Watcher) findHidden(ctx context.Context) error {
 		return nil
 	}
 	w.hiddenCheckedAt = time.Now()
-	view, err := protection.Fetch(ctx, w.Client)
+	view, err := preflight.FetchProtection(ctx, w.Client)
 	if err != nil {
 		return err
 	}

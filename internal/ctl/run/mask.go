@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/match"
-	"github.com/dsvault/dsv/internal/ctl/notsecret"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 )
@@ -18,7 +17,7 @@ import (
 // maskable is a value that a program gets, and the mark of its secret.
 type maskable struct {
 	value   dsv.Secret
-	mark    notsecret.Mark
+	mark    match.NotSecretMark
 	isField bool
 }
 
@@ -88,10 +87,10 @@ func (m *maskedValues) add(secrets map[string]maskable, note output.NoteFunc) {
 		note("WARNING: too short to mask, with fewer than %d bytes: %s", match.MinLength, strings.Join(names, ", "))
 	}
 	if len(marked) > 0 && !slices.Equal(marked, m.marked) {
-		note("note: not masking %s with the label %s: %s", output.Pluralize(len(marked), "value"), notsecret.Label, strings.Join(marked, ", "))
+		note("note: not masking %s with the label %s: %s", output.Pluralize(len(marked), "value"), match.NotSecretLabel, strings.Join(marked, ", "))
 	}
 	if !slices.Equal(missed, m.missed) {
-		notsecret.WarnOfMisses(note, missed)
+		match.WarnOfMisses(note, missed)
 	}
 	m.marked = marked
 	m.missed = missed

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/run"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -120,7 +120,7 @@ func (r *renderer) load(ctx context.Context, a *cmdutil.App, name string) error 
 		return cmdutil.Usage(output.InputName(name) + " " + err.Error())
 	}
 	var faults []dsv.Fault
-	template, err := waiting.Await(ctx, func() (t *render.Template, _ error) {
+	template, err := terminal.Await(ctx, func() (t *render.Template, _ error) {
 		t, faults = render.Parse(saved.Reveal(), name, r.out.Name)
 		return t, nil
 	})
@@ -155,7 +155,7 @@ func (r *renderer) fill(ctx context.Context, a *cmdutil.App) ([]byte, error) {
 	if len(faults) > 0 {
 		return nil, r.scope.Refuse(faults)
 	}
-	text, err := waiting.Await(ctx, func() (text []byte, _ error) {
+	text, err := terminal.Await(ctx, func() (text []byte, _ error) {
 		text, faults = r.template.Render(values)
 		return text, nil
 	})

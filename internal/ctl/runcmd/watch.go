@@ -10,11 +10,9 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/run"
 )
 
@@ -28,7 +26,7 @@ func NewWatch(a *cmdutil.App) *cobra.Command {
 	var o watchOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "watch [NS]", Short: "Print each change of a secret, or run a command for it", Args: cmdutil.Args(0, 1),
-		ValidArgsFunction: complete.Namespaces(a),
+		ValidArgsFunction: lookup.CompleteNamespaces(a),
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
 on each line. No value is read: the watch right is enough. With --recursive, /
 stands for all namespaces. After an outage, it continues where it stopped.
@@ -48,7 +46,7 @@ and continues.`,
 			a.Settings.Namespace = cmdutil.BareNamespace(list[0])
 		}
 		w := run.Watcher{Client: c, Below: o.recursive, Note: a.Note}
-		w.OnHidden = func(view protection.View, tree string) { lookup.WarnOfHidden(a, view, tree) }
+		w.OnHidden = func(view preflight.Protection, tree string) { lookup.WarnOfHidden(a, view, tree) }
 		everything := o.recursive && (a.Settings.Namespace == "/" || a.Settings.Namespace == "" && len(list) == 0)
 		if !everything {
 			if w.Namespace, err = a.Namespace(); err != nil {
@@ -104,7 +102,7 @@ func printChange(a *cmdutil.App, change run.Change) error {
 		line += fmt.Sprintf(" version %d", change.Version)
 	}
 	if change.Author != "" { // It comes last, so that the other fields stay where scripts expect them.
-		line += " by " + display.Caller(change.Author, change.AuthorName)
+		line += " by " + lookup.FormatCaller(change.Author, change.AuthorName)
 	}
 	return a.Write([]byte(line + "\n"))
 }

@@ -13,10 +13,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/lifetime"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
@@ -68,7 +67,7 @@ func (d *dueDate) write(
 	if d.given {
 		reported.Replaced.Due = dsv.Time{}
 	}
-	lifetime.ReportDropped(a.Note, p.String(), reported)
+	preflight.ReportDropped(a.Note, p.String(), reported)
 	return w, nil
 }
 
@@ -92,7 +91,7 @@ func withoutDue(ctx context.Context, c *client.Client, p dsv.Path, w dsv.Written
 
 // setDue changes the due date of a secret that is as it was read.
 func setDue(ctx context.Context, c *client.Client, p dsv.Path, due dsv.Time, read dsv.Position, o client.WriteOptions) (dsv.Written, error) {
-	return unchanged.Write(read, o, func(o *client.WriteOptions) (dsv.Written, error) {
+	return preflight.WriteIfUnchanged(read, o, func(o *client.WriteOptions) (dsv.Written, error) {
 		return c.SetMetadata(ctx, p, dsv.MetadataChange{Due: &due}, o)
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
@@ -78,7 +78,7 @@ one field with --field.
 	})
 	cmd.Flags().IntVar(&flags.length, "length", 32, "characters")
 	cmd.Flags().StringVar(&flags.alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")
-	complete.Words(cmd, "alphabet", "alnum", "hex", "digits")
+	lookup.CompleteWords(cmd, "alphabet", "alnum", "hex", "digits")
 	secretio.UpdateFlag(cmd, &flags.update)
 	ifVersion = ifVersionFlag(cmd)
 	version.register(cmd)

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
@@ -29,7 +29,7 @@ func secretGet(a *cmdutil.App) *cobra.Command {
 	var o getOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: cmdutil.Args(1, 1),
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 		Long: `Print the value of a secret, byte for byte. On a terminal a line end is added
 where the value has none. With -o json or yaml the value is base64, beside its
 version and times.

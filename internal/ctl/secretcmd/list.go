@@ -18,12 +18,11 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
+	"github.com/dsvault/dsv/internal/ctl/leaks"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
@@ -40,7 +39,7 @@ func secretList(a *cmdutil.App) *cobra.Command {
 	var flags listOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "list [NS:] [TEXT]", Short: "List or search the names in a namespace", Args: cmdutil.Args(0, 2),
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
 ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list. If protected secrets are left
@@ -56,7 +55,7 @@ and each one that was moved or imported with its history, whatever its age.
 Both also compare values, to find an exposed one that was stored again. That needs
 the history and read rights. If they cannot tell whether a secret is safe, they
 name it and exit with code 6.
-` + display.AuditedReadsHelp,
+` + leaks.AuditedReadsHelp,
 		Example: "  dsvctl secret list team-a/app:\n  dsvctl secret list -r -n / stripe\n" +
 			"  dsvctl secret list -r -n / --expiring 30d --label owner=billing",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -129,7 +128,7 @@ func (o *listOptions) checkComplete(ctx context.Context, a *cmdutil.App, c *clie
 		return nil
 	}
 	trees := append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(a.Settings.Namespace, "/"))
-	err := protection.CheckNoneHidden(ctx, c, trees...)
+	err := preflight.CheckNoneHidden(ctx, c, trees...)
 	if dsv.CodeOf(err) == dsv.CodeProtected {
 		return exit.Error(exit.Degraded)
 	}

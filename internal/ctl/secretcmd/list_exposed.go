@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/leaks"
 )
@@ -50,7 +49,7 @@ func (o *listOptions) onlyExposed(ctx context.Context, a *cmdutil.App, c *client
 
 	a.Note("note: this compares only with the remaining versions of the searched secrets. " +
 		"It misses a value that was copied from elsewhere, or from a purged secret with another name")
-	incomplete := display.WarnOfUnread(a.Note, reader.Unread)
+	incomplete := leaks.WarnOfUnread(a.Note, reader.Unread)
 	if reader.NoHistory {
 		a.Note("WARNING: this token lacks the history right on some secrets, so the list may miss their exposed values")
 		incomplete = exit.Error(exit.Degraded)

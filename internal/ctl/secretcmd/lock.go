@@ -5,9 +5,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
 
@@ -21,7 +21,7 @@ confirmation or --yes.`
 
 // confirmLimits asks before a change of limits that may be a slip: one on a namespace without secrets, or one after
 // which writes destroy versions that exist. p has no key if the limits are those of a namespace.
-func confirmLimits(ctx context.Context, q prompt.Question, c *client.Client, p dsv.Path, change dsv.LimitsChange) error {
+func confirmLimits(ctx context.Context, q cmdutil.Question, c *client.Client, p dsv.Path, change dsv.LimitsChange) error {
 	if q.IsWaived() || change == (dsv.LimitsChange{}) {
 		return nil
 	}

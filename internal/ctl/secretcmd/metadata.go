@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
@@ -110,7 +109,7 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 		Example: "  dsvctl secret limits team-a/app:DB_PASSWORD --max-versions 10 --ttl 90d",
 	}
 	given := limitFlags(cmd)
-	var q prompt.Question
+	var q cmdutil.Question
 	q.Register(a, cmd)
 	return secretio.OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		change, err := given()

@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
@@ -28,7 +27,7 @@ func secretMove(a *cmdutil.App) *cobra.Command {
 	var o moveOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "move FROM TO", Short: "Rename a secret or a namespace, with history and labels", Args: cmdutil.Args(2, 2),
-		ValidArgsFunction: complete.Keys(a),
+		ValidArgsFunction: lookup.CompleteKeys(a),
 		Long: `Move a secret ([NS:]KEY), or every secret of a namespace (NS: with the colon),
 with all versions, dates, labels and its own limits. If TO names no namespace,
 the secret stays in the same one. The old name is purged once both sides are

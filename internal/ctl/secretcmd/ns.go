@@ -11,12 +11,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
@@ -26,7 +24,7 @@ func NewNamespace(a *cmdutil.App) *cobra.Command {
 	var read secretio.ReadOptions
 	cmd := a.Remote(&cobra.Command{
 		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: cmdutil.Args(0, 1),
-		ValidArgsFunction: complete.Namespaces(a),
+		ValidArgsFunction: lookup.CompleteNamespaces(a),
 		Example:           "  dsvctl ns list\n  dsvctl ns list team-a:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.Prefix, o.Consistency = strings.Trim(cmdutil.BareNamespace(cmp.Or(append(list, a.Flags.Namespace)...)), "/"), read.Consistency
@@ -56,10 +54,10 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 		Use: "limits NS", Short: "Show or set the limits of all secrets in and below a namespace", Args: cmdutil.Args(1, 1),
 		Long:              "Show the limits of a namespace, or set those that are given.\n\n" + limitsHelp + "\n\n" + lockHelp,
 		Example:           "  dsvctl ns limits team-a --max-versions 10\n  dsvctl ns limits team-a/prod --no-destroy",
-		ValidArgsFunction: complete.Namespaces(a),
+		ValidArgsFunction: lookup.CompleteNamespaces(a),
 	}
 	given := limitFlags(cmd)
-	var q prompt.Question
+	var q cmdutil.Question
 	q.Register(a, cmd)
 	noDestroy := cmd.Flags().Bool("no-destroy", false, "lock it, so that no version is destroyed or purged; --no-destroy=false unlocks it")
 	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -101,7 +99,7 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 
 // warnOfProtected warns if a list of a tree leaves out protected prefixes.
 func warnOfProtected(ctx context.Context, a *cmdutil.App, c *client.Client, tree string) error {
-	view, err := protection.Fetch(ctx, c)
+	view, err := preflight.FetchProtection(ctx, c)
 	lookup.WarnOfHidden(a, view, tree)
 	return err
 }

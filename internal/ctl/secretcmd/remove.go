@@ -13,10 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/auditcmd"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
 )
 
 func secretDelete(a *cmdutil.App) *cobra.Command {
@@ -70,7 +69,7 @@ are not restored. -r needs the list, history and undelete rights.`,
 func secretDestroy(a *cmdutil.App) *cobra.Command {
 	var versions []uint
 	var all bool
-	var q prompt.Question
+	var q cmdutil.Question
 	cmd := writeCommand(a, &cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: cmdutil.Args(1, 1),
 		Long: `Destroy versions of a secret permanently. At a terminal, the command first names
@@ -94,7 +93,7 @@ record first, and run dsvctl rotate init after the destroy.`,
 		if err != nil {
 			return dsv.Written{}, err
 		}
-		return unchanged.Write(promptedAt, *o, func(o *client.WriteOptions) (dsv.Written, error) {
+		return preflight.WriteIfUnchanged(promptedAt, *o, func(o *client.WriteOptions) (dsv.Written, error) {
 			if all {
 				return c.DestroyAll(cmd.Context(), p, o)
 			}
@@ -124,7 +123,7 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		w, err := unchanged.Write(promptedAt, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
+		w, err := preflight.WriteIfUnchanged(promptedAt, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
 			return c.Purge(cmd.Context(), p, o)
 		})
 		if err != nil {
@@ -171,7 +170,7 @@ func printChanged(a *cmdutil.App, state string, versions *[]uint) func(dsv.Path,
 }
 
 // confirmLossOf asks before a command destroys versions of one secret. It returns the offset from before its question.
-func confirmLossOf(cmd *cobra.Command, q prompt.Question, c *client.Client, p dsv.Path) (dsv.Position, error) {
+func confirmLossOf(cmd *cobra.Command, q cmdutil.Question, c *client.Client, p dsv.Path) (dsv.Position, error) {
 	promptedAt, err := offsetIf(cmd.Context(), q.Prompts(), c, p)
 	if err != nil {
 		return promptedAt, err

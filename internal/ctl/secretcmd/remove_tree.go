@@ -13,14 +13,13 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
 
 // treeOptions are the flags of the commands that delete, purge, move or undelete many secrets.
 type treeOptions struct {
 	recursive, dryRun bool
-	question          prompt.Question
+	question          cmdutil.Question
 }
 
 func (o *treeOptions) register(a *cmdutil.App, cmd *cobra.Command, recursiveUsage string) {

@@ -11,9 +11,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/lifetime"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/prompt"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/rotate"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/protocol/carried"
@@ -26,7 +25,7 @@ type rollbackOptions struct {
 	except     []string
 	dryRun     bool
 	allowEnded bool
-	question   prompt.Question
+	question   cmdutil.Question
 }
 
 func secretRollback(a *cmdutil.App) *cobra.Command {
@@ -87,7 +86,7 @@ out. Up to 256 keys and 4 MiB are changed atomically.`,
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = unchangedSince(old.Position, (*client.Client).Create)(c, cmd.Context(), p, old.Value, o)
 		}
-		lifetime.ReportDropped(a.Note, p.String(), w)
+		preflight.ReportDropped(a.Note, p.String(), w)
 		return printWritten(a, p, w, err)
 	})
 	cmd.Flags().Uint64Var(&flags.version, "version", 0, "go back to the value of this version")

@@ -1,5 +1,4 @@
-// Package secretcmd implements dsvctl secret and dsvctl ns. The subcommands copy, import and export come from
-// transfercmd.
+// Package secretcmd implements dsvctl secret, ns and mount.
 package secretcmd
 
 import (
@@ -14,10 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
-	"github.com/dsvault/dsv/internal/ctl/transfercmd"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -30,7 +28,7 @@ func New(a *cmdutil.App) *cobra.Command {
 		secretGet(a),
 		secretDelete(a), secretUndelete(a), secretPurge(a), secretLabel(a), secretDue(a), secretLimits(a), secretMetadata(a),
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretMove(a),
-		transfercmd.NewCopy(a), transfercmd.NewImport(a), transfercmd.NewExport(a))
+		newCopy(a), newImport(a), newExport(a))
 }
 
 // writeBody is the body of a command that makes one write.
@@ -70,10 +68,10 @@ func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
 // writeFunc is Client.Create, Update or Put.
 type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error)
 
-// unchangedSince returns a write that is refused if its secret has changed since a read: see [unchanged.Write].
+// unchangedSince returns a write that is refused if its secret has changed since a read: see [preflight.WriteIfUnchanged].
 func unchangedSince(read dsv.Position, write writeFunc) writeFunc {
 	return func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
-		return unchanged.Write(read, *o, func(o *client.WriteOptions) (dsv.Written, error) { return write(c, ctx, p, value, o) })
+		return preflight.WriteIfUnchanged(read, *o, func(o *client.WriteOptions) (dsv.Written, error) { return write(c, ctx, p, value, o) })
 	}
 }
 
@@ -143,7 +141,7 @@ func offsetIf(ctx context.Context, asks bool, c *client.Client, p dsv.Path) (dsv
 	if !asks {
 		return dsv.Position{}, nil
 	}
-	return unchanged.CurrentOffset(ctx, c, p)
+	return preflight.CurrentOffset(ctx, c, p)
 }
 
 // noteFieldsReplaced says so if a write of a whole value has taken the place of a JSON object.

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -28,7 +28,7 @@ func (o *EnvOptions) ReadEnv(ctx context.Context, a *cmdutil.App, name string) (
 	if err != nil {
 		return nil, err
 	}
-	return waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
+	return terminal.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
 }
 
 // ReadOverlay is ReadEnv for a file that overrides variables of another. It may be empty, and has no enc().
@@ -39,7 +39,7 @@ func (o *EnvOptions) ReadOverlay(ctx context.Context, a *cmdutil.App, name strin
 	if err != nil {
 		return nil, err
 	}
-	e, err := waiting.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
+	e, err := terminal.Await(ctx, func() (*resolve.File, error) { return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name)) })
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (o *EnvOptions) ReadEnvToStore(ctx context.Context, a *cmdutil.App, name st
 	if err != nil {
 		return nil, err
 	}
-	return waiting.Await(ctx, func() (*resolve.File, error) {
+	return terminal.Await(ctx, func() (*resolve.File, error) {
 		if err := o.Guard(a).CheckFile(output.InputName(name), text.Reveal()); err != nil {
 			return nil, err
 		}

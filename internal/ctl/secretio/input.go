@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
 )
 
 // InputOptions are the flags of the commands that read a value or a file. Each command adds those that it takes.
@@ -110,7 +109,7 @@ func (o *InputOptions) Input(ctx context.Context, a *cmdutil.App, name, expected
 			a.Note("reading %s from the terminal, which shows what is typed; %s ends it", expected, terminal.EndOfInput)
 		}
 	} else {
-		f, err := waiting.Await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer
+		f, err := terminal.Await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer
 		if err != nil {
 			return dsv.Secret{}, err
 		}
@@ -121,7 +120,7 @@ func (o *InputOptions) Input(ctx context.Context, a *cmdutil.App, name, expected
 	if unreadSize(in) > int64(most) {
 		return dsv.Secret{}, tooLarge
 	}
-	b, err := waiting.Await(ctx, func() (dsv.Secret, error) {
+	b, err := terminal.Await(ctx, func() (dsv.Secret, error) {
 		source := io.Reader(in)
 		if o.Screen != nil {
 			source = o.Screen(in)

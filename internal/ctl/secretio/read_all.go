@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
@@ -76,7 +76,7 @@ const maxSnapshotAttempts = 20
 func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Client, from Source) (Snapshot, error) {
 	layers := o.layersOf(from.Namespace)
 	if from.Recursive {
-		if err := protection.CheckNoneHidden(ctx, c, layers...); err != nil {
+		if err := preflight.CheckNoneHidden(ctx, c, layers...); err != nil {
 			return nil, err
 		}
 	}

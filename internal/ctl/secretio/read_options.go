@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 )
@@ -28,7 +28,7 @@ type ReadOptions struct {
 // ConsistencyFlag adds --consistency to a command that reads.
 func (o *ReadOptions) ConsistencyFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(&o.Consistency), "consistency", "", "strict (default), index or local")
-	complete.Words(cmd, "consistency", "strict", "index", "local")
+	lookup.CompleteWords(cmd, "consistency", "strict", "index", "local")
 }
 
 // AtFlag adds --at to a command that reads.

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/complete"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 )
 
 // ChangesSecret is OnSecret for a command that writes. It announces the change.
@@ -24,7 +24,7 @@ func ChangesSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, 
 
 // OnSecret sets run as the body of cmd, whose first argument is [NS:]KEY.
 func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
-	cmd.ValidArgsFunction = complete.Keys(a)
+	cmd.ValidArgsFunction = lookup.CompleteKeys(a)
 	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		p, err := a.Path(list[0])
 		if err != nil {

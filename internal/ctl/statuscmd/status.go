@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/display"
 	"github.com/dsvault/dsv/internal/ctl/exit"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/protocol/divergence"
@@ -124,7 +124,7 @@ func statusTable(w io.Writer, compared comparedStatus) {
 		}
 		output.Row(w, string(k.Keeper), output.YesNo(k.Reachable), holds, generation, output.FormatTime(k.LastSeen), cmp.Or(k.Problem, "-"), k.Addr)
 	}
-	display.DomainLines(w, s.Domains)
+	lookup.DomainLines(w, s.Domains)
 }
 
 // memberRow prints one node. Of a node that has not answered, it leaves out the outdated values.

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
 )
 
 // Prompt asks for one secret on a terminal.
@@ -23,7 +22,7 @@ type Prompt struct {
 }
 
 // Ask returns the answer, which may be empty. The terminal is raw meanwhile: nothing is shown, and Ctrl-C arrives as a key.
-// That key, or a ctx that is done, gives [waiting.ErrInterrupted].
+// That key, or a ctx that is done, gives [ErrInterrupted].
 func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 	restore, err := makeRaw(int(p.Terminal.Fd()))
 	if err != nil {
@@ -38,7 +37,7 @@ func (p Prompt) Ask(ctx context.Context) (dsv.Secret, error) {
 		defer io.WriteString(p.Terminal, "\x1b[?2004l")
 	}
 	io.WriteString(p.Out, p.Question)
-	return waiting.Await(ctx, func() (dsv.Secret, error) {
+	return Await(ctx, func() (dsv.Secret, error) {
 		value, err := readLine(p.Terminal, p.Alternative)
 		value = dsv.SecretOf(bytes.TrimPrefix(value.Reveal(), []byte("\ufeff")))
 		if drainInput(p.Terminal) && err == nil {
@@ -96,7 +95,7 @@ func readLine(keys io.Reader, alternative string) (dsv.Secret, error) {
 			return dsv.SecretOf(line), nil
 		case control == 'C', control == 'Z', control == '\\':
 			clear(line)
-			return dsv.Secret{}, waiting.ErrInterrupted
+			return dsv.Secret{}, ErrInterrupted
 		case mark != "": // more of it is to come
 		case entered:
 			bad = dsv.Invalid("", manyLines+alternative)

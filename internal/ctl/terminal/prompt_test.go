@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
 )
 
 // A paste that the terminal marks is read to its end, with no clock: nothing of it is left for the shell.
@@ -38,7 +37,7 @@ func TestReadLine(t *testing.T) {
 		}
 	}
 	for _, keys := range []string{"ab\x03", "ab\x1a", "ab\x1c"} {
-		if _, err := readLine(strings.NewReader(keys), "@FILE"); err != waiting.ErrInterrupted {
+		if _, err := readLine(strings.NewReader(keys), "@FILE"); err != ErrInterrupted {
 			t.Errorf("%q: %v", keys, err)
 		}
 	}

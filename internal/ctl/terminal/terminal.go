@@ -1,4 +1,5 @@
 // Package terminal detects whether a stream is a terminal, and reads secrets from one without showing them.
+// It also tells the user that a command takes long, and lets Ctrl-C end a wait for input.
 package terminal
 
 import (

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
@@ -118,7 +118,7 @@ func (m *Move) findSecrets(ctx context.Context) error {
 		return m.withRightsOnNamespaces(err)
 	}
 	if m.Below {
-		if err := protection.CheckNoneHidden(ctx, m.Client, source.Namespace); err != nil {
+		if err := preflight.CheckNoneHidden(ctx, m.Client, source.Namespace); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Removal deletes or purges all secrets in and below a namespace. A purge includes their rotation records.
@@ -49,7 +49,7 @@ func (r *Removal) Plan(ctx context.Context) error {
 	if err := requireListAll(r.Rights, r.Namespace, true); err != nil {
 		return err
 	}
-	if err := protection.CheckNoneHidden(ctx, r.Client, r.Namespace.String()); err != nil {
+	if err := preflight.CheckNoneHidden(ctx, r.Client, r.Namespace.String()); err != nil {
 		return err
 	}
 	listed, err := r.tree().List(ctx, dsv.ListOptions{Deleted: true})

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Rollback restores one namespace to its state at a given time. The cluster plans the steps, by the rules of package
@@ -40,7 +40,7 @@ func (r *Rollback) Plan(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(r.Steps, isRestore) {
 		return nil
 	}
-	view, err := protection.Fetch(ctx, r.Client)
+	view, err := preflight.FetchProtection(ctx, r.Client)
 	if err != nil {
 		return err
 	}

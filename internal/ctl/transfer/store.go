@@ -10,10 +10,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/ctl/lifetime"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
@@ -57,7 +56,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		return nil, err
 	}
 	if t.Source != nil && t.Source != t.Client {
-		if check.source, err = protection.Fetch(ctx, t.Source); err != nil {
+		if check.source, err = preflight.FetchProtection(ctx, t.Source); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +109,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		for _, v := range q.Values { // A read of version 1 shows whether the secret has ever existed.
 			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
 		}
-		got, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, try)
+		got, err := preflight.Env(ctx, t.Client, t.Note, q.ns, try)
 		if err != nil || len(got.References) != 2*len(q.Values) {
 			return nil, cmp.Or(err, error(resolve.ErrOtherFile))
 		}
@@ -175,7 +174,7 @@ func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
 	count, done := t.Note.Counter("stored", len(p.Rows)), 0
 	for _, q := range p.requests {
-		stored, err := lifetime.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
+		stored, err := preflight.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
 		if err != nil {
 			t.Note("%d of %d were done before this error. Run the same command again to continue", done, len(p.Rows))
 			return err

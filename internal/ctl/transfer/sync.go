@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Sync is one run of an import from another cluster. It lists both sides, and inspects only the secrets whose
@@ -57,7 +57,7 @@ type side struct {
 	id     string
 	tree   auth.Prefix
 	rights *auth.Caller
-	view   protection.View
+	view   preflight.Protection
 	listing
 }
 
@@ -79,7 +79,7 @@ func (s *side) open(ctx context.Context, c *client.Client, namespace string) (er
 		return err
 	}
 	s.rights = auth.CallerWith(me.Rules)
-	s.view = protection.Of(c, me)
+	s.view = preflight.ProtectionOf(c, me)
 	return nil
 }
 

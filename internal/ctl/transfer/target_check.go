@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // pendingWrite is a secret that a transfer is about to write.
@@ -21,7 +21,7 @@ type pendingWrite struct {
 // targetCheck has the rules for the target that all imports, copies and moves share. Each of them calls validate for
 // all its secrets before it sends a value, and shows the warnings for those that it will write.
 type targetCheck struct {
-	source, target protection.View
+	source, target preflight.Protection
 
 	// staysPurged reports whether a name was purged or moved at the target, and must not come back.
 	// It is nil for a transfer that may create such names again.
@@ -30,7 +30,7 @@ type targetCheck struct {
 
 // newTargetCheck returns the check for secrets that come from the client's own cluster, or from no cluster.
 func newTargetCheck(ctx context.Context, c *client.Client) (targetCheck, error) {
-	view, err := protection.Fetch(ctx, c)
+	view, err := preflight.FetchProtection(ctx, c)
 	return targetCheck{source: view, target: view}, err
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
-	"github.com/dsvault/dsv/internal/ctl/protection"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/history"
 	"github.com/dsvault/dsv/internal/protocol/request"
@@ -34,7 +34,7 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 	if err := requireListAll(u.Rights, u.Namespace, true); err != nil {
 		return err
 	}
-	if err := protection.CheckNoneHidden(ctx, u.Client, u.Namespace.String()); err != nil {
+	if err := preflight.CheckNoneHidden(ctx, u.Client, u.Namespace.String()); err != nil {
 		return err
 	}
 	listed, err := migrate.Cluster{Client: u.Client, Namespace: u.Namespace.String(), Below: true}.List(ctx, dsv.ListOptions{Deleted: true})

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/unchanged"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // Step is what an [Undo] does with one secret.
@@ -113,7 +113,7 @@ func (u *Undo) commit(ctx context.Context, steps []Step) error {
 		seen[op.Key] = s.plannedAt
 	}
 	var result dsv.BatchResult
-	err := unchanged.Batch(seen, ops, func(ops []dsv.Op) (err error) {
+	err := preflight.BatchIfUnchanged(seen, ops, func(ops []dsv.Op) (err error) {
 		result, err = u.Client.Batch(ctx, steps[0].Path.NS, ops, nil)
 		return err
 	})

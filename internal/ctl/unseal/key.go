@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/run"
-	"github.com/dsvault/dsv/internal/ctl/waiting"
+	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/keys/custodian"
 )
 
@@ -91,7 +91,7 @@ func (from KeySource) keyFromCredential(name string) (*custodian.Key, error) {
 
 // keyFromCommand takes the key from what a shell command prints. Its errors never quote that output.
 func (from KeySource) keyFromCommand(ctx context.Context, command string) (*custodian.Key, error) {
-	defer waiting.Pause(ctx)()
+	defer terminal.PauseNotice(ctx)()
 	ctx, cancel := context.WithTimeout(ctx, keyCommandTimeout)
 	defer cancel()
 	out := keyBuffer{text: make([]byte, 0, custodian.MaxFileSize)}
