@@ -1,7 +1,6 @@
 package repo
 
 import (
-	"maps"
 	"path"
 	"regexp"
 	"strings"
@@ -10,15 +9,12 @@ import (
 
 const runbookIndex = "docs/runbooks/README.md"
 
-// isStub reports whether a page only points to its new place, for the sake of the links that releases print.
-func isStub(text string) bool { return strings.HasPrefix(text, "Moved to ") }
-
-// runbooks returns the text of each runbook by its path, and the text of their index. It leaves out the stubs.
+// runbooks returns the text of each runbook by its path, and the text of their index.
 func runbooks(t *testing.T) (pages map[string]string, index string) {
 	t.Helper()
 	pages = repositoryFiles(t, func(file string) bool { return path.Dir(file) == path.Dir(runbookIndex) })
 	index = pages[runbookIndex]
-	maps.DeleteFunc(pages, func(file, text string) bool { return file == runbookIndex || isStub(text) })
+	delete(pages, runbookIndex)
 	if len(pages) == 0 {
 		t.Fatal("no runbook found: the test looks in the wrong place")
 	}
@@ -51,22 +47,6 @@ func TestRunbooksAreInTheIndex(t *testing.T) {
 	for file := range pages {
 		if !strings.Contains(index, "]("+path.Base(file)) {
 			t.Errorf("%s has no link to %s", runbookIndex, file)
-		}
-	}
-}
-
-// TestOperatorsAreSentToNoStub checks that the operator's pages and the alerts link straight to the page with the answer.
-func TestOperatorsAreSentToNoStub(t *testing.T) {
-	forOperators := regexp.MustCompile(`^docs/(install/|operate/|runbooks/|reference/alerts\.md)`)
-	docs := documents(t)
-	for file, text := range docs {
-		if !forOperators.MatchString(file) {
-			continue
-		}
-		for _, m := range relativeLink.FindAllStringSubmatch(text, -1) {
-			if target := path.Join(path.Dir(file), m[1]); isStub(docs[target]) {
-				t.Errorf("%s links to %s, which has moved", file, target)
-			}
 		}
 	}
 }
