@@ -140,11 +140,6 @@ type Found struct {
 	State       string `json:"state"`               // VersionCurrent, …
 	NotFinal    bool   `json:"not_final,omitempty"` // the log's clock has not passed the requested time, so the result may still change
 
-	// FromHint marks a local answer that a node of release 0.4 or earlier has based on the reports of other nodes.
-	//
-	// Deprecated: Later nodes never set it, because they pull the records that they lack.
-	FromHint bool `json:"from_hint,omitempty"`
-
 	Position Position      `json:"-"`
 	Lag      time.Duration `json:"-"` // how far the node is behind the log, for local reads
 
@@ -284,11 +279,6 @@ type Token struct {
 
 	// DeletedRoles are those of Roles that give the token no rights any more, even if a new role has their name.
 	DeletedRoles []string `json:"deleted_roles,omitempty"`
-
-	// Text is always empty.
-	//
-	// Deprecated: Nodes never see the text of a new token. Get it from dsvctl token create.
-	Text Secret `json:"-"`
 }
 
 // SettingApplied lists the members at which a setting is not in effect yet.

@@ -75,16 +75,10 @@ type Config struct {
 	// returns an error, nothing is sent.
 	BeforeValue func(context.Context, *Client, dsv.Namespace) error
 
-	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
-	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.
-	//
-	// Deprecated: Use RootCAs, CAFile or CAPEM, and HTTPS_PROXY for a proxy.
+	// HTTPClient replaces the built-in transport, for example to trace requests, and with it RootCAs, CAFile and CAPEM.
+	// Redirects are never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those
+	// fields.
 	HTTPClient *http.Client
-
-	// NoAutoKeys stops the client from giving writes an idempotency key by itself.
-	//
-	// Deprecated: Use Once.
-	NoAutoKeys bool
 }
 
 // Client is a client of one cluster. It is safe for concurrent use. Close releases its idle connections.

@@ -126,7 +126,6 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 		"env":                 {"env", Config{}, []timedNode{late, working}, 1, time.Second},
 		"mount":               {"mount", Config{}, []timedNode{late, working}, 1, time.Second},
 		"watch":               {"watch", Config{}, []timedNode{late, working}, 1, time.Second},
-		"no key":              {"put", Config{NoAutoKeys: true}, []timedNode{late, working}, 1, time.Second},
 		"once":                {"get", Config{Once: true}, []timedNode{late, working}, 1, time.Second},
 		"off":                 {"get", Config{HedgeAfter: -1}, []timedNode{late, working}, 1, time.Second},
 		"fixed time":          {"put", Config{HedgeAfter: ms}, []timedNode{late, working}, 1, time.Second},

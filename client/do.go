@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"io"
@@ -139,6 +140,35 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, 
 	return readResponse(q, endpoint, resp)
 }
 
+// sendWithHTTPClient sends req with Config.HTTPClient under the rules of the built-in transport: no redirect is
+// followed, and only a node gets the token. sent reports whether req may have reached the server.
+func (c *Client) sendWithHTTPClient(req *http.Request) (resp *http.Response, sent bool, err error) {
+	ctx, refuse := context.WithCancelCause(req.Context()) // ends with the attempt's context
+	traced := false
+	var notANode error
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { traced = true },
+		GotConn: func(got httptrace.GotConnInfo) {
+			if conn, ok := got.Conn.(*tls.Conn); ok {
+				notANode = verifyNode(c.cfg.Node)(conn.ConnectionState())
+			}
+			if notANode != nil {
+				refuse(notANode)
+				_ = got.Conn.Close() // the request has not been written yet
+				return
+			}
+			sent = true
+		},
+	})
+	sender := *c.cfg.HTTPClient
+	sender.CheckRedirect = noRedirect
+	resp, err = sender.Do(req.WithContext(ctx))
+	if err != nil && notANode != nil {
+		err = notANode
+	}
+	return resp, sent || !traced, err // a RoundTripper that reports no connections may have sent req
+}
+
 // lagOf returns the value of the header DSV-Lag, or 0 if there is none.
 func lagOf(header http.Header) time.Duration {
 	millis, _ := strconv.ParseInt(header.Get("Dsv-Lag"), 10, 64)
@@ -184,7 +214,7 @@ func errorFromResponse(q *call, endpoint string, resp *http.Response, body []byt
 	if code == "" {
 		e = dsv.E(dsv.KindInternal, dsv.CodeInternal, endpoint+" does not answer as a DSV node does: check the address, and any proxy in front of it")
 		if h.Get("DSV-Position") != "" {
-			e.Detail = endpoint + " runs an earlier release of DSV, or a proxy drops the header DSV-Code. Use that release's dsvctl or client"
+			e.Detail = "a proxy at " + endpoint + " drops the header DSV-Code: have it pass all headers"
 		}
 		if !q.read && resp.StatusCode >= 500 { // a proxy does not know what the node did
 			e.Kind, e.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown

@@ -64,8 +64,6 @@ func TestAWriteDuringAFailover(t *testing.T) {
 		{"two tries are open", Config{}, "", answers{unknown, unknown, noLog}, dsv.CodeOutcomeUnknown, ""},
 		{"a node fails at the second try", Config{}, "", answers{unknown, {500, dsv.CodeInternal, 0}}, dsv.CodeOutcomeUnknown, ""},
 		{"Once", Config{Once: true}, "key", answers{unknown, done}, dsv.CodeOutcomeUnknown, "op1"},
-		{"no key", Config{NoAutoKeys: true}, "", answers{unknown, done}, dsv.CodeOutcomeUnknown, "op1"},
-		{"the caller's key", Config{NoAutoKeys: true}, "key", answers{unknown, done}, "", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cluster := &scriptedCluster{answers: tt.answers}

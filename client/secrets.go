@@ -185,7 +185,7 @@ func (c *Client) newSecretWrite(op, method string, p dsv.Path, rest string, o *W
 func (c *Client) setWriteHeaders(q *call, o *WriteOptions) {
 	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
-	if key == "" && !c.cfg.Once && !c.cfg.NoAutoKeys {
+	if key == "" && !c.cfg.Once {
 		key = rand.Text()
 	}
 	if key != "" {
@@ -309,8 +309,6 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 		JSON:     h.Get("DSV-JSON") != "", Expires: headerTime(h, "DSV-Expires"), Due: headerTime(h, "DSV-Due"),
 		Position: a.position, Lag: a.lag,
 	}
-	//lint:ignore SA1019 Nodes of release 0.4 still send the header.
-	f.FromHint = h.Get("DSV-From-Hint") != ""
 	f.Version, _ = strconv.ParseUint(h.Get("DSV-Version"), 10, 64)
 	f.PaddedSize, _ = strconv.Atoi(h.Get("DSV-Padded-Size"))
 	f.TTLSeconds, _ = strconv.ParseInt(h.Get("DSV-TTL-Seconds"), 10, 64)

@@ -12,7 +12,7 @@ import (
 // Config is the configuration of a node. Its YAML form is the file that `dsvctl init` writes and Load reads.
 // It holds paths and no secrets, so it may be printed. The zero Config is not valid.
 //
-// A field with the tag `deprecated` is a key of an earlier release. Load accepts it with a warning.
+// A field with the tag `deprecated` is one of retiredKeys.
 type Config struct {
 	Cluster     ClusterConfig   `yaml:"cluster"`
 	Node        SelfConfig      `yaml:"node"`
@@ -39,7 +39,7 @@ type Config struct {
 	// of each zone would cost. A change needs no restart, and moves no shard.
 	Zones placement.Zones `yaml:"zones,omitempty,flow"`
 
-	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
+	// Warnings has one message for each setting that the node no longer follows. The caller shows them.
 	Warnings []string `yaml:"-"`
 	// PartitionsUnset says that the file has no log.partitions. The cluster's number then replaces the default.
 	PartitionsUnset bool `yaml:"-"`
@@ -81,7 +81,7 @@ type APIConfig struct {
 	DisableVault bool `yaml:"disable_vault,omitempty"`
 	// Refuse clients that lack TLS 1.3. Otherwise they get TLS 1.2, with forward secrecy and AEAD ciphers only.
 	RequireTLS13 bool `yaml:"require_tls13,omitempty"`
-	// It must equal `api` in this node's row in `members`, which replaces it.
+	// `api` in `members` has replaced it.
 	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }
 
@@ -89,7 +89,7 @@ type APIConfig struct {
 type PeerConfig struct {
 	// Address to listen on (TCP). Default: every interface, with the port of this node's row in `members`.
 	Listen string `yaml:"listen,omitempty"`
-	// It must equal `peer` in this node's row in `members`, which replaces it.
+	// `peer` in `members` has replaced it.
 	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }
 
@@ -98,9 +98,9 @@ type GossipConfig struct {
 	// IP address and port to listen on (UDP and TCP). Default: 0.0.0.0, with the port of this node's row in
 	// `members`.
 	Listen string `yaml:"listen,omitempty"`
-	// It must equal `gossip` in this node's row in `members`, which replaces it.
+	// `gossip` in `members` has replaced it.
 	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
-	// A node joins at the gossip address of every member. Other addresses in this list have no effect.
+	// A node joins at the gossip address of every member.
 	Join []string `yaml:"join,omitempty" deprecated:"true"`
 }
 
@@ -192,9 +192,9 @@ type RepairConfig struct {
 	// A read that finds at most k + trigger_buffer good shards has the missing ones repaired before all
 	// others: 0 to n - k.
 	TriggerBuffer int `yaml:"trigger_buffer,omitempty"`
-	// How long a read waits for the repair that it began: up to 9s. Default: 50ms.
+	// A read waits 50ms for the repair that it began.
 	Deadline time.Duration `yaml:"deadline,omitempty" deprecated:"true"`
-	// It has no effect: repair adapts its pace to the other nodes.
+	// Repair adapts its pace to the other nodes.
 	ScanRate int `yaml:"scan_rate,omitempty" deprecated:"true"`
 }
 

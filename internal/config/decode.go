@@ -37,7 +37,7 @@ func (f *Faults) Decode(root *yaml.Node, into any) {
 	d := yamlfile.Decoder{Lines: f.lines}
 	faults, _ := errors.AsType[yamlfile.Errors](d.Decode(root, into))
 	for _, fault := range faults {
-		f.addAt(fault.Line, f.asWritten(fault.Path), fault.Cause)
+		f.addAt(fault.Line, fault.Path, fault.Cause)
 	}
 }
 

@@ -7,6 +7,6 @@
 // decides how many nodes may be lost.
 //
 // The comments on the fields in config.go are the text of docs/reference/configuration.md, which
-// `make generate` writes. Keys of earlier releases are handled in deprecated.go, and olddir.go recognizes
+// `make generate` writes. Keys of earlier releases are handled in retired.go, and olddir.go recognizes
 // the directories that this version cannot open.
 package config

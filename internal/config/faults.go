@@ -15,28 +15,8 @@ type Faults struct {
 	// Unparsed is set if the text is not YAML. Further checks would only report spurious faults.
 	Unparsed bool
 
-	list    []dsv.Fault
-	lines   map[string]int // by path
-	aliases []alias
-}
-
-// alias says that the text has the value of path under another key.
-type alias struct{ path, written string }
-
-// Alias reports the faults of path, and of the keys below it, under the key that the text uses for that value.
-// Of several aliases that match a path, the first counts.
-func (f *Faults) Alias(path, written string) {
-	f.aliases = append(f.aliases, alias{path, written})
-}
-
-// asWritten returns path as the text spells it.
-func (f *Faults) asWritten(path string) string {
-	for _, a := range f.aliases {
-		if within(path, a.path) {
-			return a.written + path[len(a.path):]
-		}
-	}
-	return path
+	list  []dsv.Fault
+	lines map[string]int // by path
 }
 
 // within reports whether path is block, or a key or row inside of block.
@@ -46,7 +26,6 @@ func within(path, block string) bool {
 
 // Add records that the value at path is wrong. The message says what to do.
 func (f *Faults) Add(path, format string, a ...any) {
-	path = f.asWritten(path)
 	f.addAt(f.lineOf(path), path, fmt.Sprintf(format, a...))
 }
 
@@ -83,7 +62,6 @@ func (f *Faults) Given(path string) bool {
 
 // Has reports whether path, or a block around it, has a fault already.
 func (f *Faults) Has(path string) bool {
-	path = f.asWritten(path)
 	return slices.ContainsFunc(f.list, func(fault dsv.Fault) bool {
 		return fault.Name != "" && within(path, fault.Name)
 	})

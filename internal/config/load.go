@@ -89,7 +89,7 @@ func parseText(f *Faults, text []byte, dir string, env Env) Config {
 		c.preferWorkloadAPI(f, env)
 	}
 	c.PartitionsUnset = !f.Given("log.partitions")
-	c.acceptDeprecated(f)
+	c.acceptRetired(f)
 	c.check(f)
 	return c
 }

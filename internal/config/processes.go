@@ -42,18 +42,14 @@ type KeeperConfig struct {
 	InsecureShares string
 	// Telemetry configures the log output.
 	Telemetry TelemetryConfig
-	// Warnings has one message for each deprecated variable that is set. The caller shows them.
-	Warnings []string
 }
 
 // DefaultKeeperConfig returns the configuration with which `dsvnode keeper` starts if it has no arguments.
 func DefaultKeeperConfig() KeeperConfig {
-	files, warnings := identityFromEnv(keeperFiles())
 	return KeeperConfig{
 		Listen:    ":8410",
-		Identity:  files,
+		Identity:  keeperFiles(),
 		Telemetry: Default().Telemetry,
-		Warnings:  warnings,
 	}
 }
 
@@ -82,18 +78,14 @@ type BrokerConfig struct {
 	TLS identity.Files
 	// Telemetry configures the log output.
 	Telemetry TelemetryConfig
-	// Warnings has one message for each deprecated variable that is set. The caller shows them.
-	Warnings []string
 }
 
 // DefaultBrokerConfig returns a configuration that listens on loopback and lacks only DataDir.
 func DefaultBrokerConfig() BrokerConfig {
-	files, warnings := identityFromEnv(etcFiles)
 	return BrokerConfig{
 		Listen:    "127.0.0.1:9094",
-		TLS:       files,
+		TLS:       etcFiles,
 		Telemetry: Default().Telemetry,
-		Warnings:  warnings,
 	}
 }
 

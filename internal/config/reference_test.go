@@ -78,8 +78,8 @@ func reference(t *testing.T) string {
 		fmt.Fprintf(&current, "| `%s` | %s | %s |\n", path, defaultValue, doc)
 	})
 	return "\n| key | default | what it is |\n|---|---|---|\n" + current.String() +
-		"\n### Deprecated keys\n\nA node accepts these optional keys with a warning.\n" +
-		"\n| key | effect |\n|---|---|\n" + deprecated.String() + "\n"
+		"\n### Keys without effect\n\nA node warns of these keys, and starts.\n" +
+		"\n| key | why |\n|---|---|\n" + deprecated.String() + "\n"
 }
 
 // visitKeys visits every key below v that is not a block or a list of blocks.

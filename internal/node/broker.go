@@ -17,7 +17,6 @@ import (
 // RunBroker runs the embedded broker until ctx ends. It reloads its certificates at each SIGHUP.
 func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.Signal) error {
 	log, _ := NewLogger(cfg.Telemetry, os.Stderr)
-	logWarnings(log, cfg.Warnings)
 	id, err := cfg.Load()
 	if err != nil {
 		return err

@@ -79,10 +79,3 @@ func NewLogger(t config.TelemetryConfig, out io.Writer) (*slog.Logger, *slog.Lev
 	}
 	return slog.New(slog.NewJSONHandler(out, opts)), level
 }
-
-// logWarnings logs what the configuration of a process warns of, such as deprecated settings.
-func logWarnings(log *slog.Logger, warnings []string) {
-	for _, warning := range warnings {
-		log.Warn(warning)
-	}
-}

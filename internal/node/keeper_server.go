@@ -17,7 +17,6 @@ import (
 // RunKeeper runs a keeper until ctx ends. It reloads its certificates at each SIGHUP.
 func RunKeeper(ctx context.Context, cfg config.KeeperConfig, hangups <-chan os.Signal) error {
 	log, _ := NewLogger(cfg.Telemetry, os.Stderr)
-	logWarnings(log, cfg.Warnings)
 	id, err := cfg.Load()
 	if err == nil && cfg.Identity == config.WorkloadAPI {
 		id, err = identity.FromWorkloadAPI(ctx, identity.RoleKeeper, log)

@@ -37,7 +37,9 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		ready:       make(chan struct{}),
 	}
 	n.failed, n.setCause = context.WithCancelCause(context.Background())
-	logWarnings(n.logger, cfg.Warnings)
+	for _, warning := range cfg.Warnings {
+		n.logger.Warn(warning)
+	}
 	n.seal.set("the node is starting")
 	n.peers.Describe = n.describe
 	n.dir = &dataDir{

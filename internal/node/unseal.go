@@ -207,7 +207,6 @@ func (n *Node) openGateway(o *openedParts) {
 		Inspector:     o.rep.Inspector,
 		Peers:         n.peers,
 		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
-		Deadline:      n.cfg.Repair.Deadline,
 		Logger:        n.logger,
 	})
 	o.status = status.New(status.Config{

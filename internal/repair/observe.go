@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -33,13 +32,13 @@ type shortage struct {
 }
 
 // Observe takes all values that one request has read, and starts the repair of the latest versions whose shards are
-// low. Where the request found a shard missing, it waits until more than k shards are good, for Config.Deadline in all.
+// low. Where the request found a shard missing, it waits until more than k shards are good, for readWait in all.
 func (r *Repairer) Observe(ctx context.Context, results ...ReadResult) {
 	shortages := r.enqueue(results)
 	if len(shortages) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, defaultReadWait))
+	ctx, cancel := context.WithTimeout(ctx, readWait)
 	defer cancel()
 	for _, s := range shortages {
 		for ; s.pending > 0 && s.good <= r.member.Quorum.K; s.pending-- {

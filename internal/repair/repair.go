@@ -28,9 +28,8 @@ type Config struct {
 	Shards     *replica.Shards
 	Inspector  *replica.Inspector
 
-	Peers         *peer.Peers   // New sets Peers.Repair
-	TriggerBuffer int           // see the package comment
-	Deadline      time.Duration // how long a read waits for the repair that it began; 0 is 50 ms
+	Peers         *peer.Peers // New sets Peers.Repair
+	TriggerBuffer int         // see the package comment
 	Logger        *slog.Logger
 }
 
@@ -60,7 +59,7 @@ type Repairer struct {
 }
 
 const (
-	defaultReadWait     = 50 * time.Millisecond // the default of Config.Deadline
+	readWait            = 50 * time.Millisecond // how long a read waits for the repair that it began
 	repairTimeout       = 10 * time.Second      // bounds the work for one page of shards
 	maxReadRepairs      = 8
 	lateShardGrace      = 2 * time.Second  // how long after its COMMIT a missing shard may still arrive
@@ -101,7 +100,7 @@ func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error 
 	select {
 	case r.readSlots <- struct{}{}:
 		defer func() { <-r.readSlots }()
-	case <-time.After(defaultReadWait): // The read has ended, and requests that wait here would clog the connection.
+	case <-time.After(readWait): // The read has ended, and requests that wait here would clog the connection.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
 	if err := r.health.Refusal(health.StopsApplying, health.DiskLow); err != nil {

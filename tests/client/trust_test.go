@@ -1,7 +1,5 @@
 package client_test
 
-//lint:file-ignore SA1019 The deprecated Config.HTTPClient must obey the same rule.
-
 import (
 	"crypto/tls"
 	"crypto/x509"

@@ -43,7 +43,6 @@ func (w *world) httpClient() *http.Client {
 
 // apiClient returns a client of the first node with the cluster's first token. The caller closes it.
 func (w *world) apiClient() *client.Client {
-	//lint:ignore SA1019 Only this field lets a client dial the network in memory.
 	c, err := client.New(client.Config{Endpoints: []string{host(0) + ":8400"}, Token: w.token, HTTPClient: w.httpClient()})
 	w.must(err)
 	return c

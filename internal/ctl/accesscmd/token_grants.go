@@ -34,7 +34,7 @@ func grantsOf(ctx context.Context, a *cmdutil.App, id string) ([]string, error) 
 	observer := signing.Observer(a)
 	observer.Settings.NoRetry = true
 	isRevoked := bytes.Contains(observer.Settings.Token.Reveal(), []byte(id)) // The audit log would report its use.
-	if isRevoked || a.AdoptedAdmin.Len() > 0 {
+	if isRevoked {
 		return nil, errors.New("no ordinary token is configured")
 	}
 	c, err := observer.Client()

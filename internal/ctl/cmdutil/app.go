@@ -34,7 +34,7 @@ type App struct {
 	Settings Settings
 
 	AdminFile        string     // the value of --admin-token-file
-	AdoptedAdmin     dsv.Secret // an admin token that was given as the ordinary token
+	AdoptedAdmin     dsv.Secret // a backup token that was given as the ordinary token
 	ObserverSettings *Settings  // Settings before signing.Command removed the ordinary token
 }
 

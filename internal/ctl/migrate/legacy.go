@@ -70,7 +70,6 @@ func OpenLegacy(dir, tokenFile string, timeout time.Duration) (*Legacy, error) {
 	if err != nil {
 		return nil, err
 	}
-	//lint:ignore SA1019 Only a transport of its own can adapt the answers of the old nodes.
 	cfg.HTTPClient = &http.Client{Transport: legacyTransport{&http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots},

@@ -132,7 +132,6 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, and Vault's clients see its fields")
 	flags.AllowEmptyFlag(cmd)
 	flags.ExactFlag(cmd)
-	flags.TrimFlag(cmd)
 	return cmd
 }
 

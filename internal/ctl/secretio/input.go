@@ -24,7 +24,6 @@ type InputOptions struct {
 	allowEncrypted bool
 	Allowed        []string // the names of --allow
 	exact          bool
-	trim           bool
 
 	Screen func(io.Reader) io.Reader // if it is set, it may refuse an input while that is read
 }
@@ -69,9 +68,6 @@ func (o *InputOptions) Value(ctx context.Context, a *cmdutil.App, arg, what stri
 		v, err = o.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
 	}
 	o.Guard(a).Warn(what, v.Reveal())
-	if err == nil && o.trim {
-		return dsv.SecretOf(textfile.WithoutLineEnd(v.Reveal())), nil
-	}
 	if line := textfile.WithoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !o.exact && textfile.IsLine(line) {
 		return dsv.SecretOf(line), nil
 	} else if err == nil && !o.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
@@ -191,11 +187,4 @@ func (o *InputOptions) Prompt(ctx context.Context, a *cmdutil.App, what, instead
 		return dsv.Secret{}, err
 	}
 	return value, o.notEmpty(value.Reveal(), "the answer", "the value of "+what)
-}
-
-// TrimFlag adds --trim, which keeps the command lines of earlier releases working. It is not marked as deprecated for
-// cobra, whose warning would go to standard output.
-func (o *InputOptions) TrimFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&o.trim, "trim", false,
-		"deprecated: drop one final line end from any value; a single line loses it anyway")
 }

@@ -15,10 +15,9 @@ import (
 )
 
 // Command is like [cmdutil.App.Remote], for a command that needs only an admin's signature. Its client sends no token,
-// because the ordinary token may be missing, or may be the admin token.
+// because the ordinary token may be missing.
 func Command(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
-		adoptAdminToken(a)
 		if text, _ := textfile.ReadBytes(a.Settings.CA, textfile.MaxSize); len(text) > 0 {
 			// It may be a pipe, and token revoke makes several clients.
 			a.Settings.CA, a.Settings.CAPEM = "", string(text)

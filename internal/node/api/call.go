@@ -24,8 +24,8 @@ type Call struct {
 	ID    string              // the request's id, for responses and logs
 	Route *Route
 
-	Gateway *Gateway         // nil with the guards Public and Retired
-	Session *gateway.Session // nil with the guards Public, Retired and Signed
+	Gateway *Gateway         // nil with the guard Public
+	Session *gateway.Session // nil with the guards Public and Signed
 	Path    dsv.Path         // the result of Protocol.ParsePath
 
 	server   *Server
@@ -33,7 +33,7 @@ type Call struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	memory   memoryAccount
-	recorder *audit.Recorder          // nil with the guards Public and Retired
+	recorder *audit.Recorder          // nil with the guard Public
 	span     *tracing.Span            // nil unless the request is traced
 	endToEnd *gateway.EndToEndRequest // nil unless an end-to-end client has named its token
 	status   int                      // 0 until the response has begun

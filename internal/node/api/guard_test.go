@@ -102,12 +102,6 @@ func TestRoutesTimesRoles(t *testing.T) {
 		if rt.Guard == api.Signed {
 			continue // no token opens these: see tests/integration/original_closed_test.go
 		}
-		if rt.Guard == api.Retired {
-			if got := send(h, rt, pathOf(rt, "team-a", "THERE"), owner, nil); got.status != 405 || got.read {
-				t.Errorf("%s: retired answers %d, body read %v", name, got.status, got.read)
-			}
-			continue
-		}
 		if rt.Guard == api.Public {
 			if got := send(h, rt, rt.Pattern, "", nil); got.status/100 != 2 || got.read {
 				t.Errorf("%s: public answers %d, body read %v", name, got.status, got.read)
@@ -225,10 +219,6 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 			if got.status != 503 || !strings.Contains(got.body, "[-]seal failed: "+reason) {
 				t.Errorf("readyz: %d %q", got.status, got.body)
 			}
-		case rt.Guard == api.Retired:
-			if got.status != 405 {
-				t.Errorf("%s %s: %d", rt.Method, rt.Pattern, got.status)
-			}
 		case rt.Guard == api.Public:
 			if got.status != 200 {
 				t.Errorf("%s: %d", rt.Pattern, got.status)
@@ -263,7 +253,6 @@ func TestRoutesThatAskForNoRight(t *testing.T) {
 			" /v1/token/children /v1/token/children/lookup /v1/token/children/revoke /v1/token/revoke" +
 			" /v1/audit/events /v1/audit/reads /v1/audit/readers /v1/audit/records /v1/audit/chains /v1/ns /v1/ns/watch /v1/ns/{ns}/env" +
 			" /v1/cluster/mounts /v1/ns/{ns}/mount",
-		api.Retired: " /v1/tokens /v1/tokens/{id}",
 	} {
 		if got[guard] != want {
 			t.Errorf("%q, want %q", got[guard], want)

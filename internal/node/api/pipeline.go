@@ -52,7 +52,7 @@ func (s *Server) finishRequest(c *Call, took time.Duration) {
 // run takes the request through the steps of the pipeline to its handler, which the protocol's table names. For a
 // native POST of a secret that is v1's call.write, and for a GET its call.get.
 func (c *Call) run() (err error) {
-	if c.Route.Guard == Public || c.Route.Guard == Retired {
+	if c.Route.Guard == Public {
 		return c.Route.Handle(c)
 	}
 	c.beginSpan()

@@ -88,8 +88,4 @@ const (
 	Signed                     // anybody, without a token; the gateway verifies an admin's signature or a login
 	Namespace                  // tokens with one of the route's verbs on some key of the named namespace
 	Secret                     // tokens with all of the route's verbs on the named secret
-
-	// Retired marks a route of an earlier release, whose handler only names the replacement. No token is
-	// read, and the route does not count for the header Allow.
-	Retired
 )

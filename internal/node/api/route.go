@@ -96,21 +96,12 @@ func (rt *router) methodNotAllowed(w http.ResponseWriter, r *http.Request) {
 	path := cmp.Or(r.URL.RawPath, r.URL.Path)
 	protocol := rt.protocols[0]
 	var allowed []string
-	retired := false
 	for _, method := range methods {
 		e := rt.endpoints[method+" "+rt.mux.Find(chi.NewRouteContext(), method, path)]
-		switch {
-		case e == nil:
-		case e.Guard == Retired:
-			retired = true
-		default:
+		if e != nil {
 			allowed = append(allowed, method)
 			protocol = e.protocol
 		}
-	}
-	if retired && len(allowed) == 0 {
-		rt.notFound(w, r)
-		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
 	refuseUnrouted(protocol, w, r, errOtherMethod)

@@ -41,9 +41,6 @@ func makeDirectory(o Options, backup *meta.Config, out io.Writer) (*Directory, e
 	if err := m.begin(); err != nil {
 		return nil, err
 	}
-	for _, warning := range o.Topology.Warnings {
-		d.Printf("WARNING: in the topology, %s", warning)
-	}
 	if err := m.ensureFiles(); err != nil {
 		_ = d.Close()
 		return nil, err

@@ -53,9 +53,6 @@ type Topology struct {
 	// KeepBackups is the retention of the nodes' backup jobs. With 0, they delete nothing.
 	KeepBackups time.Duration `yaml:"keep_backups,omitempty"`
 
-	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
-	Warnings []string `yaml:"-"`
-
 	// Proposed says that Check chose the quorum, since the operator named none.
 	Proposed bool `yaml:"-"`
 	// PartitionsProposed says that Check chose the number of partitions, since the operator named none.
@@ -85,8 +82,7 @@ type Ports struct {
 	Gossip int `yaml:"gossip"`
 }
 
-// LoadTopology reads a topology from YAML and checks it. It also accepts the keys of release 0.1, with
-// Warnings. The error lists every fault with its line.
+// LoadTopology reads a topology from YAML and checks it. The error lists every fault with its line.
 func LoadTopology(path string) (Topology, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -101,7 +97,7 @@ func LoadTopology(path string) (Topology, error) {
 	}
 	f := &config.Faults{}
 	t := Topology{Log: config.LogConfig{TLS: true}}
-	t.decode(f, text)
+	f.DecodeYAML(text, &t)
 	if !f.Unparsed {
 		t.check(f)
 	}

@@ -61,9 +61,8 @@ func (l *hotLoad) amidWrites(ctx context.Context, fault func() error) error {
 	transport := &http.Transport{TLSClientConfig: c.Roots()}
 	defer transport.CloseIdleConnections()
 	cl, err := client.New(client.Config{
-		Endpoints: c.Endpoints()[brokers:],
-		TokenFile: c.Layout().Token(),
-		//lint:ignore SA1019 Only a transport sees the answers that the client retries.
+		Endpoints:  c.Endpoints()[brokers:],
+		TokenFile:  c.Layout().Token(),
 		HTTPClient: &http.Client{Transport: timeoutCounter{transport, &l.gatewayTimeouts}},
 	})
 	if err != nil {

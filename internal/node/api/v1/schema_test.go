@@ -39,7 +39,7 @@ func (d doc) deref(v any) map[string]any {
 	return out
 }
 
-var knownWords = strings.Fields(`$ref deprecated type properties required additionalProperties items oneOf enum const pattern minimum maximum minLength maxLength
+var knownWords = strings.Fields(`$ref type properties required additionalProperties items oneOf enum const pattern minimum maximum minLength maxLength
 	minItems maxItems format description contentEncoding contentMediaType default`)
 
 // check holds v against a schema: the part of JSON Schema that the document

@@ -58,8 +58,6 @@ func (Protocol) Routes() []api.Route {
 		{Method: get, Pattern: "/v1/whoami", Guard: api.Authenticated, Handle: handler(call.whoami)},
 		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},
 		{Method: post, Pattern: "/v1/settings", Guard: api.Signed, Write: true, Handle: handler(call.putSetting)},
-		retiredTokenRoute(post, "/v1/tokens", "create", get),
-		retiredTokenRoute(del, "/v1/tokens/{id}", "revoke", ""),
 
 		// Logins.
 		{Method: post, Pattern: "/v1/login", Guard: api.Signed, Handle: handler(call.login)},
