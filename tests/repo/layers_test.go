@@ -15,17 +15,20 @@ type rule struct {
 	from   []string // The rule is for these packages,
 	except []string // but not for these.
 	only   []string // If it is set, they may import nothing else of DSV.
-	never  []string // They must not import these.
+	never  []string // They must not import these,
+	but    []string // other than these.
 	// transitive makes the rule hold through any number of packages in between.
 	transitive bool
 }
 
-// The product has three wings. Every other package under internal/ is the shared core.
+// Imports point down: from cmd to ctl and dev, to node, operator and client, to the shared core, to base.
+// Every package under internal/ that is not named here belongs to the shared core.
 var (
-	serverWing   = []string{"internal/node", "internal/repair"}
-	cliWing      = []string{"internal/ctl"}
-	operatorWing = []string{"internal/operator"}
-	wings        = slices.Concat(serverWing, cliWing, operatorWing)
+	ctl       = []string{"internal/ctl"}
+	dev       = []string{"internal/dev"}
+	node      = []string{"internal/node", "internal/repair"}
+	operator  = []string{"internal/operator"}
+	aboveCore = slices.Concat(ctl, dev, node, operator)
 )
 
 // testCode is what may import anything: the suites, and helpers such as package storetest.
@@ -52,27 +55,32 @@ var rules = []rule{
 		why:  "the end-to-end client links the protocol, and no other part of a node",
 		from: []string{"client/e2e"},
 		only: []string{
-			".", "client$", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e", "internal/envfile", "internal/access/jwt",
-			"internal/meta", "internal/protocol/request", "internal/shard",
+			".", "client$", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e",
+			"internal/envfile", "internal/access/jwt", "internal/meta", "internal/protocol/request", "internal/shard",
 		},
 	},
 	{
-		why:  "the shared core knows no wing",
-		from: []string{"internal"}, except: wings, never: slices.Concat(wings, []string{"client"}),
+		why:  "the shared core knows nothing above it",
+		from: []string{"internal"}, except: aboveCore, never: slices.Concat(aboveCore, []string{"client"}),
+	},
+	{
+		why:  "the procedures of operators know no command line",
+		from: operator, never: ctl,
 	},
 	{
 		why:   "dsvctl links no node",
-		from:  slices.Concat([]string{"cmd/dsvctl"}, cliWing, operatorWing),
-		never: slices.Concat(serverWing, []string{"internal/store/drivers"}), transitive: true,
+		from:  slices.Concat([]string{"cmd/dsvctl"}, ctl, operator),
+		never: slices.Concat(node, dev, []string{"internal/store/drivers"}), transitive: true,
 	},
 	{
 		why:   "a node links no command of a user, nothing that acts as root, and nothing that reads backups",
-		from:  slices.Concat([]string{"cmd/dsvnode"}, serverWing),
-		never: slices.Concat(cliWing, []string{"internal/operator/machine", "internal/operator/backup"}), transitive: true,
+		from:  slices.Concat([]string{"cmd/dsvnode"}, dev, node),
+		never: slices.Concat(ctl, []string{"internal/operator/machine", "internal/operator/backup"}), transitive: true,
+		but: []string{"internal/ctl/contexts"}, // dsvnode dev saves a context for its user.
 	},
 	{
 		why:  "only the cluster of dsvnode dev sets itself up",
-		from: serverWing, except: []string{"internal/dev"}, never: slices.Concat(operatorWing, []string{"client"}),
+		from: node, never: slices.Concat(dev, operator, []string{"client"}),
 	},
 	{
 		why:  "a handler that could reach a shard or a key would be a way around the check of access",
@@ -84,7 +92,7 @@ var rules = []rule{
 	},
 	{
 		why:  "only the package that assembles a node handles its root key, its gossip and the kind of its store",
-		from: serverWing, except: []string{"internal/node"},
+		from: node, except: []string{"internal/node$"},
 		never: []string{"internal/keys/keeper", "internal/node/gossip", "internal/store/badger", "internal/store/sealed"},
 	},
 	{
@@ -155,7 +163,7 @@ func TestLayersNameExistingPackages(t *testing.T) {
 	packages := readGraph(t).packages()
 	var named []string
 	for _, r := range rules {
-		named = slices.Concat(named, r.from, r.except, r.only, r.never)
+		named = slices.Concat(named, r.from, r.except, r.only, r.never, r.but)
 	}
 	for _, owner := range owners {
 		named = append(named, owner...)
@@ -179,7 +187,8 @@ func TestLayersCanFail(t *testing.T) {
 		{"internal/new", "internal/node/replica"},
 		{"internal/ctl/new", "deploy/new", "internal/node/replica"},
 		{"internal/operator/new", "internal/repair"},
-		{"cmd/dsvnode", "internal/operator/setup", "internal/ctl/output"},
+		{"internal/operator/new", "internal/ctl/output"},
+		{"cmd/dsvnode", "deploy/new", "internal/ctl/output"},
 		{"internal/node/new", "internal/operator/setup"},
 		{"internal/node/api/v1", "internal/meta/metapb"},
 		{"internal/node/peer", "internal/keys/keeper"},
@@ -246,6 +255,9 @@ func (r rule) violations(g graph) []string {
 }
 
 func (r rule) forbids(pkg string) bool {
+	if matches(pkg, r.but...) {
+		return false
+	}
 	return matches(pkg, r.never...) || r.only != nil && !matches(pkg, r.only...)
 }
 
