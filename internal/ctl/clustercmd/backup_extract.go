@@ -259,7 +259,7 @@ func (o *extractOptions) writeValues(ctx context.Context, set extract.Set, sel e
 
 	text := secrets[0].Value
 	if sel.Key.IsZero() || o.app.Flags.Output == "yaml" {
-		text = extract.YAML(sel.Namespace, secrets)
+		text = extractedYAML(sel.Namespace, secrets)
 		defer text.Wipe()
 	}
 	if err := out.Commit(ctx, text.Reveal()); err != nil {

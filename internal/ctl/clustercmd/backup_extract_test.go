@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 )
@@ -18,5 +19,20 @@ func TestCheckOutcome(t *testing.T) {
 		if got := checkOutcome(r); got != want {
 			t.Errorf("%s gives %v, want %v", kind, got, want)
 		}
+	}
+}
+
+func TestExtractedNamesAreRelativeToTheNamespace(t *testing.T) {
+	var secrets []extract.Secret
+	for _, name := range [][2]string{{"app", "DB"}, {"app/sub", "K"}} {
+		path, err := dsv.ParsePath(name[0], name[1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		secrets = append(secrets, extract.Secret{Path: path, Value: dsv.SecretOf([]byte("x"))})
+	}
+	const want = "\"DB\": \"x\"\n\"sub:K\": \"x\"\n"
+	if got := extractedYAML(secrets[0].Path.NS, secrets).Reveal(); string(got) != want {
+		t.Errorf("the file is\n%s", got)
 	}
 }

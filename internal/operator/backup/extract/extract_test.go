@@ -122,8 +122,11 @@ func TestVersionsAndStates(t *testing.T) {
 		secrets, r, err := s.set(files...).Current(s.t.Context(), sel)
 		s.Must(err)
 		s.finds(r, leftOut...)
-		const want = "\"BACK\": \"back\"\n\"DB\": \"four\"\n\"PURGED\": \"after\"\n\"sub:K\": \"below\"\n"
-		if got := extract.YAML(sel.Namespace, secrets).Reveal(); string(got) != want {
+		var got string
+		for _, secret := range secrets {
+			got += secret.Path.String() + "=" + string(secret.Value.Reveal()) + "\n"
+		}
+		if got != "app:BACK=back\napp:DB=four\napp:PURGED=after\napp/sub:K=below\n" {
 			s.t.Errorf("the namespace is\n%s", got)
 		}
 	})

@@ -1,15 +1,16 @@
-package extract
+package clustercmd
 
 import (
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
+	"github.com/dsvault/dsv/internal/operator/backup/extract"
 )
 
-// YAML returns secrets of a namespace, and of those below it, as the file that dsvctl secret import reads. The caller
-// wipes it.
-func YAML(ns dsv.Namespace, secrets []Secret) dsv.Secret {
+// extractedYAML returns secrets of a namespace, and of those below it, as the file that dsvctl secret import reads.
+// The caller wipes it.
+func extractedYAML(ns dsv.Namespace, secrets []extract.Secret) dsv.Secret {
 	var text []byte
 	for _, s := range secrets {
 		name := strings.TrimLeft(strings.TrimPrefix(s.Path.String(), ns.String()), "/:")
