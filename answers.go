@@ -200,7 +200,7 @@ type Changes struct {
 }
 
 // TreeChanges are the secrets in and below a namespace that have changed, each once and as it is now. Those of one
-// namespace are in the order of their newest changes. From release 0.6 on, a caller with the right history gets that
+// namespace are in the order of their newest changes. A caller with the right history gets that
 // change as LastChange, unless the history names no author for it, as for labels, limits and an expiry.
 type TreeChanges struct {
 	Changes []Name `json:"changes"`
@@ -242,8 +242,7 @@ type Env struct {
 	References []Reference `json:"references,omitempty"` // in the order of the text
 	Faults     []Fault     `json:"faults,omitempty"`     // of a dry run
 
-	// Position is the offset of the reads in the request's own namespace. It is zero if there were none, or if the node
-	// runs release 0.4.
+	// Position is the offset of the reads in the request's own namespace. It is zero if there were none.
 	Position Position `json:"-"`
 }
 
@@ -286,7 +285,7 @@ type SettingApplied struct {
 	Missing []NodeID `json:"missing"` // members that have not applied it; they do when they are back
 
 	// K is how many members can serve a read by themselves. A revoked token may still be able to read while at least K
-	// are Missing. K is 0 from a node of release 0.4 or earlier, and in end-to-end mode, where that case is an error.
+	// are Missing. K is 0 in end-to-end mode, where that case is an error.
 	K int `json:"k,omitempty"`
 
 	// Full lists those of Missing whose disks are too full to apply it. They refuse all callers until they have room.

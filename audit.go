@@ -141,7 +141,6 @@ type AuditEvent struct {
 // AuditCoverage says what the result of a query may lack.
 type AuditCoverage struct {
 	// Complete means that the audit log has no gap in the time that the answer covers. Otherwise Gaps lists them.
-	// Nodes of earlier releases leave Complete and ReadsComplete false, and Gaps nil.
 	Complete bool `json:"complete"`
 	// ReadsComplete means that every read of a value in that time appears, since fewer than k nodes lack their audit
 	// records.
@@ -183,7 +182,7 @@ const (
 	AuditByCaller AuditGrouping = "caller" // the reads of one version by one caller
 	AuditBySecret AuditGrouping = "secret" // all reads of one secret
 
-	// AuditByExposure is AuditByCaller with the versions that each caller has written. It needs a node of release 0.6.
+	// AuditByExposure is AuditByCaller with the versions that each caller has written.
 	AuditByExposure AuditGrouping = "exposure"
 )
 

@@ -151,7 +151,7 @@ type ListOptions struct {
 	ExpiresBy time.Time // only secrets that expire or are due by then, also expired ones that are not deleted; zero = all
 	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones count too
 
-	LastChange bool // secrets on which the caller has the right history come with LastChange; needs nodes of release 0.5
+	LastChange bool // secrets on which the caller has the right history come with LastChange
 }
 
 // Page sizes of a list.
@@ -382,7 +382,7 @@ type Metadata struct {
 	SyncMark      string `json:"sync_mark,omitempty"` // as in Op
 
 	Position Position `json:"-"`
-	Level    uint32   `json:"-"` // the format level that is active for the secret; 0 if the node is too old to report it
+	Level    uint32   `json:"-"` // the format level that is active for the secret
 }
 
 // NamespaceLimits are the limits of a namespace.

@@ -44,8 +44,7 @@ func (c *Client) AuditReads(ctx context.Context, f dsv.AuditFilter, by dsv.Audit
 }
 
 // AuditReaders says who still uses an old version of a secret, or of the secrets in and below a namespace. The filter
-// may have only Namespace, Key and Since. The call can take as long as AuditReads. A node of release 0.5 or earlier
-// answers with dsv.KindNotFound.
+// may have only Namespace, Key and Since. The call can take as long as AuditReads.
 func (c *Client) AuditReaders(ctx context.Context, f dsv.AuditFilter) (r dsv.AuditReaders, err error) {
 	_, err = c.fetch(ctx, auditCall("readers", f, auditScanTime), &r)
 	return r, err

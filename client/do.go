@@ -228,7 +228,7 @@ func errorFromResponse(q *call, endpoint string, resp *http.Response, body []byt
 		}
 		e.Code = code
 	}
-	if code == dsv.CodePathDecoded { // Callers take KindNotFound for an absent secret, or for a node that lacks a route.
+	if code == dsv.CodePathDecoded { // Callers take KindNotFound for an absent secret.
 		e = dsv.E(dsv.KindInternal, code, "the node got the namespace with / in place of %2F. "+
 			"Have the proxy at "+endpoint+" pass paths unchanged: in nginx, remove the / at the end of proxy_pass")
 	}

@@ -35,16 +35,9 @@ func (c *Client) PlanRollback(ctx context.Context, ns dsv.Namespace, o dsv.Rollb
 	return p, err
 }
 
-// fetchHistory is fetch for the two routes above. They succeed even for an empty namespace, so "not found" means that
-// the node lacks the route.
+// fetchHistory is fetch for the two routes above.
 func (c *Client) fetchHistory(ctx context.Context, q *call, into any) (dsv.Position, error) {
 	q.mayOverlap = false // A second node would take as long to read all versions.
 	a, err := c.fetch(ctx, q, into)
-	if dsv.CodeOf(err) == dsv.CodeNotFound {
-		old := dsv.Invalid("", "for a whole namespace, this needs nodes of release 0.5 or later: upgrade them, or name a single secret")
-		old.Op = q.op
-		old.Path = q.name
-		return dsv.Position{}, old
-	}
 	return a.position, err
 }

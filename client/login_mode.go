@@ -5,11 +5,9 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -35,9 +33,6 @@ func (c *Client) hasEndToEndIssuer(ctx context.Context, issuer, audience string)
 	q := newReadCall("login", http.MethodGet, "", "/v1/login/mode?"+url.Values{"iss": {issuer}, "aud": {audience}}.Encode())
 	q.mayOverlap = true
 	a, err := c.doAs(ctx, q, "")
-	if lacksRoute(err) {
-		return false, nil
-	}
 	if err != nil {
 		return false, err
 	}
@@ -48,15 +43,6 @@ func (c *Client) hasEndToEndIssuer(ctx context.Context, issuer, audience string)
 		return false, q.malformed(err)
 	}
 	return mode.EndToEnd, nil
-}
-
-// lacksRoute reports whether a request that needs no token has reached a node of an earlier release, or a proxy that
-// passes only that release's routes.
-func lacksRoute(err error) bool {
-	at, answered := errors.AsType[*Answered](err)
-	return answered && slices.Contains([]int{
-		http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed,
-	}, at.Status)
 }
 
 // issuerAndAudience returns the claims iss and aud of a JWT. The audience is "" unless there is exactly one.

@@ -27,8 +27,8 @@ func TestOnlyAnOrdinaryJWTIsSent(t *testing.T) {
 		{audience: `["prod.dsv-e2e"]`},
 		{`"dsv-e2e-tests"`, 200, `{"end_to_end":false}`, true, true},
 		{`"assigned"`, 200, `{"end_to_end":true}`, true, false},
-		{`"assigned"`, 404, "no such route", true, true},
-		{`"assigned"`, 403, "a proxy passes only the routes that it knows", true, true},
+		{`"assigned"`, 404, "no such route", true, false},
+		{`"assigned"`, 403, "a proxy passes only the routes that it knows", true, false},
 		{`"assigned"`, 503, "", true, false},
 		{`"assigned"`, 200, "no JSON", true, false},
 	} {

@@ -14,7 +14,7 @@ import (
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
 	a, err := c.fetch(ctx, newSecretRead("metadata", http.MethodGet, p, "/metadata", o), &m)
 	m.Position = a.position
-	level, _ := strconv.ParseUint(a.header.Get("DSV-Level"), 10, 32) // An older node sends none.
+	level, _ := strconv.ParseUint(a.header.Get("DSV-Level"), 10, 32) // Without the header, the level is 0.
 	m.Level = uint32(level)
 	return m, err
 }

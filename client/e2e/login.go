@@ -84,7 +84,7 @@ func (l *login) try(ctx context.Context, c *cluster) error {
 }
 
 func (l *login) post(path string, q e2e.Login) message {
-	return message{target: path, body: e2e.Encode(q), id: l.id, newRoute: true}
+	return message{target: path, body: e2e.Encode(q), id: l.id}
 }
 
 // withProof returns the request with a proof that the client has the JWT's signature. The proof is valid only for

@@ -43,8 +43,6 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 	case "/v1/ns/{ns}/secrets/{key}/shards":
 		key, _ := url.PathUnescape(path.Base(path.Dir(u.EscapedPath()))) // EscapedPath is well-formed.
 		return s.shards(ctx, m, ns, key)
-	case "/v1/ns/{ns}/history", "/v1/ns/{ns}/rollback":
-		m.newRoute = true
 	case "/v1/ns/{ns}/mount":
 		ns = meta.MountHome(ns)
 	}

@@ -26,7 +26,6 @@ type message struct {
 	minOffset int64       // see e2e.HeaderMinOffset
 
 	sameOffset bool // answers are equal only if their snapshots have one offset
-	newRoute   bool // members of an earlier release lack the route, and return 404 without naming their CONFIG
 }
 
 func post(path string, request any, parts ...[]byte) message {
@@ -44,7 +43,7 @@ type reply struct {
 	parts   [][]byte // at least one in an answer
 	applied int64    // the offset of the snapshot that the answer is from, or -1
 
-	sameOffset, newRoute bool // as in its message
+	sameOffset bool // as in its message
 }
 
 var (
@@ -86,7 +85,7 @@ func (s *session) sendVia(ctx context.Context, transport http.RoundTripper, to m
 	if err != nil {
 		return &reply{from: to, failure: err}
 	}
-	r := &reply{from: to, status: resp.StatusCode, header: resp.Header, sameOffset: m.sameOffset, newRoute: m.newRoute}
+	r := &reply{from: to, status: resp.StatusCode, header: resp.Header, sameOffset: m.sameOffset}
 	r.failure = r.read(resp, strings.HasPrefix(m.target, "/e2e/"))
 	return r
 }
@@ -129,8 +128,7 @@ func (r *reply) refusal() error {
 
 // requireConfig turns an answer into a failure unless it was given under the client's CONFIG.
 func (r *reply) requireConfig(c *cluster) *reply {
-	lacksRoute := r.newRoute && r.status == http.StatusNotFound
-	if r.answered() && !lacksRoute && r.header.Get(e2e.HeaderConfig) != c.id {
+	if r.answered() && r.header.Get(e2e.HeaderConfig) != c.id {
 		r.failure = errOtherConfig
 	}
 	return r

@@ -7,7 +7,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
-	"github.com/dsvault/dsv/internal/audit/written"
 )
 
 // The audit record of a write has the number of a version, but no share set, and a purge or a move gives that number to
@@ -62,7 +61,7 @@ func (q *Query) Exposure(ctx context.Context, f dsv.AuditFilter, writtenBy Writt
 			return dsv.AuditReads{}, errTooManyWrites
 		}
 	}
-	out.Reads = written.Join(out.Reads, stored)
+	out.Reads = joinWrites(out.Reads, stored)
 	out.AuditCoverage = withHidden(q.coverage(q.periodOf(f), q.cfg.SecretSince), hidden) // A member may have failed meanwhile.
 	return out, ctx.Err()
 }
@@ -82,7 +81,7 @@ func writeFilters(f dsv.AuditFilter, moves []Move) (filters []*auditpb.Filter) {
 		}
 	}
 	for place := range places {
-		for _, op := range written.Ops() {
+		for _, op := range writeOps() {
 			place.Operation = op
 			filters = append(filters, encodeFilter(place))
 		}
@@ -99,7 +98,7 @@ func (q *Query) writers(ctx context.Context, filters []*auditpb.Filter) (map[wri
 		records, before = q.newest(ctx, filters, before, dsv.MaxList/2)
 		for _, r := range records {
 			facts := q.facts(r)
-			if !written.MayHaveStored(facts) {
+			if !mayHaveStored(facts) {
 				continue
 			}
 			w := writer{r.Caller, r.Namespace, r.Key}

@@ -62,5 +62,5 @@ func confirmDeletions(
 }
 
 func usesRole(t dsv.Token, role string) bool {
-	return slices.Contains(lookup.ListOr(t.Roles, t.Role), role) && !slices.Contains(t.DeletedRoles, role) && !lookup.HasExpired(t)
+	return slices.Contains(t.Roles, role) && !slices.Contains(t.DeletedRoles, role) && !lookup.HasExpired(t)
 }

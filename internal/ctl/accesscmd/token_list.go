@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -72,7 +71,7 @@ func tokenTable(a *cmdutil.App, w io.Writer, list []dsv.Token) {
 		prefixes := strings.Join(lists.Map(t.Prefixes, func(p string) string { return cmp.Or(p, "(all)") }), ",")
 		verbs := strings.Join(t.Verbs, ",")
 		if len(t.Verbs) == 0 {
-			prefixes, verbs = "-", "role:"+strings.Join(lookup.ListOr(t.Roles, t.Role), ",")
+			prefixes, verbs = "-", "role:"+strings.Join(t.Roles, ",")
 		}
 		if len(t.DeletedRoles) > 0 {
 			verbs += " (deleted: " + strings.Join(t.DeletedRoles, ",") + ")"

@@ -159,8 +159,6 @@ func awaitedIn(answer dsv.AuditReaders, err error) string {
 func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (dsv.AuditReaders, error) {
 	answer, err := c.AuditReaders(ctx, f)
 	switch {
-	case dsv.KindOf(err) == dsv.KindNotFound:
-		return answer, dsv.Invalid("", "this node is too old for --behind: upgrade it, or ask another with --addr")
 	case err != nil:
 		return answer, err
 	case answer.NoSecret && len(answer.Behind) == 0:

@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
-	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -106,7 +105,7 @@ func checkHasSecrets(ctx context.Context, c *client.Client, f dsv.AuditFilter) e
 	if f.Namespace == "" {
 		return nil
 	}
-	answer, err := lookup.LastReads(ctx, c, dsv.AuditFilter{Namespace: f.Namespace, Key: f.Key, Since: time.Now()})
+	answer, err := c.AuditReaders(ctx, dsv.AuditFilter{Namespace: f.Namespace, Key: f.Key, Since: time.Now()})
 	if answer.NoSecret {
 		return noSecretError(f)
 	}

@@ -24,7 +24,7 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 		a.Note("note: to see who still uses it, you need the audit right")
 		return
 	}
-	answer, err := lookup.LastReads(ctx, c, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()})
+	answer, err := c.AuditReaders(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()})
 	if err != nil {
 		a.Note("WARNING: the audit log does not say who still uses it: %v", err)
 		return

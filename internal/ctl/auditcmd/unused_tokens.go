@@ -134,7 +134,7 @@ func lastUse(ctx context.Context, c *client.Client, caller string) (last dsv.Tim
 func mayObserve(t dsv.Token, policy dsv.Policy) bool {
 	verbs := slices.Clone(t.Verbs)
 	for _, role := range policy.Roles {
-		if slices.Contains(lookup.ListOr(t.Roles, t.Role), role.Name) && !slices.Contains(t.DeletedRoles, role.Name) {
+		if slices.Contains(t.Roles, role.Name) && !slices.Contains(t.DeletedRoles, role.Name) {
 			verbs = append(verbs, slices.Concat(lists.Map(role.Rules, func(r dsv.Rule) []string { return r.Verbs })...)...)
 		}
 	}

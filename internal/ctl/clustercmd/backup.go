@@ -126,8 +126,7 @@ Exit code 6: the file is written, but may be incomplete.`,
 	return c
 }
 
-// chooseBackupToken lets the ordinary token sign, if no admin token is given. If both are, the admin token signs, as
-// scripts for earlier releases expect.
+// chooseBackupToken lets the ordinary token sign, if no admin token is given. If both are, the admin token signs.
 func chooseBackupToken(a *cmdutil.App) error {
 	hasAdmin := signing.AdminPath(a) != "" || a.Getenv("DSV_ADMIN_TOKEN") != ""
 	switch {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,14 +62,10 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 		case err != nil:
 			state = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:
-		case hasSameRootKey(before, s):
+		case s.Members[0].RootKey == before.Members[0].RootKey:
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, node+" still has its old root key: it has lost its disk, or runs on "+
 				"its old store again. Rotate it again when status says HEALTHY: see docs/operate/keys.md#rotate-the-root-keys")
 		case s.Members[0].Whole:
-			if before.Members[0].RootKey == "" {
-				a.Note("warning: a node on release 0.4 cannot confirm that its key is new. "+
-					"If custodians have unsealed %s meanwhile, rotate it again", node)
-			}
 			a.Note("After the next backup of %s, delete its earlier backups, because the old key still opens them.", node)
 			return a.Print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
 				output.Row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
@@ -89,16 +84,4 @@ func rotateRootKey(ctx context.Context, a *cmdutil.App, c *client.Client, before
 			return ctx.Err()
 		}
 	}
-}
-
-// hasSameRootKey compares two answers of one node. A node of release 0.4 does not name its key. But a new key comes with
-// a later generation at every keeper, so a share of an earlier one belongs to the old key.
-func hasSameRootKey(before, now dsv.Status) bool {
-	if old, key := before.Members[0].RootKey, now.Members[0].RootKey; old != "" && key != "" {
-		return old == key
-	}
-	return slices.ContainsFunc(now.Keepers, func(k dsv.KeeperStatus) bool {
-		isAsOld := func(old dsv.KeeperStatus) bool { return old.Keeper == k.Keeper && old.Generation >= k.Generation }
-		return k.Holds && slices.ContainsFunc(before.Keepers, isAsOld)
-	})
 }

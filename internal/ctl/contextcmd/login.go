@@ -157,7 +157,7 @@ func (l *loginRun) revokeReplaced(ctx context.Context, old oidc.SavedLogin) {
 }
 
 func describeLogin(l dsv.Login) string {
-	paths := lists.Map(lookup.ListOr(l.Bindings, l.Binding), func(name string) string { return auth.BindingPath(l.Issuer, name) })
+	paths := lists.Map(l.Bindings, func(name string) string { return auth.BindingPath(l.Issuer, name) })
 	roles := "the role " + l.Role
 	if len(l.Roles) > 1 {
 		roles = "the roles " + strings.Join(l.Roles, ", ")

@@ -140,7 +140,7 @@ const changedMeanwhileDetail = "was changed by somebody else meanwhile: if you s
 // store writes ops unless one of their secrets has changed.
 // After such a conflict, the next attempt accepts that secret as it was at the offset now.
 func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now dsv.Position) error {
-	err := preflight.BatchIfUnchanged(ed.since, ops, func(ops []dsv.Op) error { return preflight.Batch(ctx, ed.c, ed.planner.Note, e.NS, ops) })
+	err := preflight.Batch(ctx, ed.c, ed.planner.Note, e.NS, preflight.OpsIfUnchanged(ed.since, ops))
 	if dsv.CodeOf(err) != dsv.CodeVersionMismatch || dsv.AsError(err).Index > len(ops) {
 		return err
 	}

@@ -75,11 +75,3 @@ func OnlyToken(ctx context.Context, c *client.Client, name string, ids []string)
 
 // HasExpired reports whether a token has expired by this machine's clock.
 func HasExpired(t dsv.Token) bool { return !t.Expires.IsZero() && !t.Expires.After(time.Now()) }
-
-// ListOr returns a list of roles or bindings, or else the single one with which an older node answers.
-func ListOr(list []string, single string) []string {
-	if len(list) == 0 && single != "" {
-		return []string{single}
-	}
-	return list
-}

@@ -89,7 +89,7 @@ func CompleteItemNames(kind string) NameSource {
 // CompleteOwnRoles lists the caller's roles, which needs no right.
 func CompleteOwnRoles(ctx context.Context, c *client.Client) []string {
 	me, _ := c.WhoAmI(ctx)
-	return ListOr(me.Roles, me.Role)
+	return me.Roles
 }
 
 // CompleteTokenNames lists the tokens by their names, or by their ids where a name is no plain word.

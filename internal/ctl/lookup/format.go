@@ -62,10 +62,10 @@ func IdentityRows(w io.Writer, id dsv.Identity) {
 	if id.Accessor != "" && !auth.IsID(id.Accessor) { // That of a static token is in the line above.
 		output.Row(w, "accessor", id.Accessor)
 	}
-	for _, binding := range ListOr(id.Bindings, id.Binding) {
+	for _, binding := range id.Bindings {
 		output.Row(w, "binding", auth.BindingPath(id.Issuer, binding))
 	}
-	for _, role := range ListOr(id.Roles, id.Role) {
+	for _, role := range id.Roles {
 		output.Row(w, "role", role)
 	}
 	for _, rule := range id.Rules {

@@ -44,9 +44,6 @@ func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, re
 // WarnOfUnlisted warns if the token's rules may hide secrets of a namespace or, if recursive is set, of those below it.
 func WarnOfUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool) error {
 	id, err := c.WhoAmI(ctx)
-	if dsv.KindOf(err) == dsv.KindNotFound { // The node is too old to report the token's rules.
-		return nil
-	}
 	if err != nil {
 		return err
 	}

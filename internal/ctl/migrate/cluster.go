@@ -26,7 +26,7 @@ type Origin struct {
 	Metadata dsv.Metadata
 	Arrived  dsv.Time // when the secret got its current name
 	Imported bool     // it was created by an import
-	Exposed  []uint64 // the versions that a compromise has exposed, if the cluster is too old to report their Exposure
+	Stolen   bool     // a compromise has exposed a version
 }
 
 // Names implements [Source]. It leaves out what the token may not list.
@@ -82,9 +82,7 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 			return History{}, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node returned a history of "+p.String()+" that is not valid")
 		}
 		h.Versions = append(h.Versions, versionOf(v, stored.Authors))
-		if v.Stolen && v.Exposure == "" {
-			h.Origin.Exposed = append(h.Origin.Exposed, v.Version)
-		}
+		h.Origin.Stolen = h.Origin.Stolen || v.Stolen
 	}
 	if len(h.Versions) == 0 {
 		return h, nil

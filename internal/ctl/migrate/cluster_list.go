@@ -52,17 +52,8 @@ func (c Cluster) Covers(ns dsv.Namespace) bool {
 	return tree.Covers(ns)
 }
 
-// List reads all pages of the secrets that o selects. It retries without SyncMarks if the node is too old for them.
-func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) {
-	listed, err := c.list(ctx, o)
-	if o.SyncMarks && dsv.KindOf(err) == dsv.KindInvalid {
-		o.SyncMarks = false
-		return c.list(ctx, o)
-	}
-	return listed, err
-}
-
-func (c Cluster) list(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
+// List reads all pages of the secrets that o selects.
+func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
 	namespaces := []string{c.Namespace}
 	if c.Below {
 		notLive := o.Deleted || !o.ExpiresBy.IsZero()

@@ -20,8 +20,7 @@ type Mark struct {
 // MarkOf returns the mark for a secret that a cluster has listed, still without Lineage.
 func MarkOf(cluster string, l Listed) Mark {
 	m := Mark{Source: digest(cluster, l.Path.String())}
-	// State stays empty if it could miss a change: older nodes do not report the newest change, and a further
-	// compromise does not count as one.
+	// State stays empty if it could miss a change: a further compromise does not count as one.
 	if l.Changed != 0 && !l.Stolen {
 		m.State = digest(l.Changed, l.Version, l.Deleted)
 	}

@@ -77,11 +77,7 @@ func Items(p dsv.Policy) ([]Item, error) {
 		exists[i.Type+i.ID] = true
 	}
 	for _, b := range p.Bindings {
-		if len(b.Roles) == 0 { // Older nodes list the single role alone.
-			b.Roles = []string{b.Role}
-			b.RoleIDs = []string{b.RoleID}
-		}
-		b.Role = auth.SoleElement(b.Roles) // What the node puts here for older clients is not the name of a role.
+		b.Role = auth.SoleElement(b.Roles) // For several roles, the node puts a summary here.
 		b.RoleID = auth.SoleElement(b.RoleIDs)
 		i := bindingItem(b)
 		i.Warnings = negationWarnings(b)

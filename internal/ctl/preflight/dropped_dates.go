@@ -29,25 +29,9 @@ func ReportDropped(note output.NoteFunc, name string, w dsv.Written) {
 	}
 }
 
-// isDueUnsupported reports whether a request has failed because the cluster is too old for due dates.
-func isDueUnsupported(err error) bool {
-	return dsv.KindOf(err) == dsv.KindInvalid && dsv.AsError(err).Field == "due"
-}
-
-// noDueDatesWarning is the warning for values that are stored without their due dates after isDueUnsupported.
-const noDueDatesWarning = "WARNING: no due date is stored, since the cluster has none before all nodes are upgraded and dsvctl log upgrade has run"
-
 // Env calls [client.Client.Env], and reports the dates that the stored values have dropped.
-// If the cluster has no due dates, it stores the values without them.
 func Env(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.Namespace, q dsv.EnvRequest) (dsv.Env, error) {
 	got, err := c.Env(ctx, ns, q, nil)
-	if isDueUnsupported(err) {
-		q.Values = withoutDue(q.Values)
-		got, err = c.Env(ctx, ns, q, nil)
-		if err == nil && !q.DryRun {
-			note(noDueDatesWarning)
-		}
-	}
 	reported := map[string]bool{}
 	for _, r := range got.References {
 		if r.Replaced == (dsv.Replaced{}) || reported[r.Reference] {
@@ -68,14 +52,6 @@ func Batch(ctx context.Context, c *client.Client, note output.NoteFunc, ns dsv.N
 		reportWrite(note, ns, ops[i], w)
 	}
 	return err
-}
-
-func withoutDue(ops []dsv.Op) []dsv.Op {
-	ops = slices.Clone(ops)
-	for i := range ops {
-		ops[i].Due = dsv.Time{}
-	}
-	return ops
 }
 
 // reportWrite calls ReportDropped for one of many writes. It also prints a note if the secret is no longer a JSON object.

@@ -17,10 +17,10 @@ type Protection struct {
 	endToEnd bool
 }
 
-// FetchProtection returns the view of a client. A node that is too old to answer protects nothing.
+// FetchProtection returns the view of a client.
 func FetchProtection(ctx context.Context, c *client.Client) (Protection, error) {
 	me, err := c.WhoAmI(ctx)
-	if err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+	if err != nil {
 		return Protection{}, err
 	}
 	return ProtectionOf(c, me), nil

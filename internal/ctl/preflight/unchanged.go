@@ -8,42 +8,28 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// WriteIfUnchanged calls write with o, and with the condition that the secret has not changed since a read. since is the offset of
-// that read, or zero for no read. A write under the user's own idempotency key gets no condition either, since a
-// repetition of the command must send the same request.
+// IfUnchanged returns o with the condition that the secret has not changed since a read. since is the offset of that
+// read, or zero for no read. A write under the user's own idempotency key gets no condition either, since a repetition
+// of the command must send the same request.
 //
 // A version number alone would not do, because a purge or a move frees a name and its numbers for another secret.
-func WriteIfUnchanged(since dsv.Position, o client.WriteOptions, write func(*client.WriteOptions) (dsv.Written, error)) (dsv.Written, error) {
-	if since == (dsv.Position{}) || o.IdempotencyKey != "" {
-		return write(&o)
+func IfUnchanged(since dsv.Position, o client.WriteOptions) *client.WriteOptions {
+	if since != (dsv.Position{}) && o.IdempotencyKey == "" {
+		o.IfUnchangedSince = &since
 	}
-	conditional := o
-	conditional.IfUnchangedSince = &since
-	written, err := write(&conditional)
-	if mayBeTooOld(err) {
-		return write(&o)
-	}
-	return written, err
+	return &o
 }
 
-// BatchIfUnchanged is like WriteIfUnchanged for several operations. since has the offset for each key.
-func BatchIfUnchanged(since map[dsv.Key]dsv.Position, ops []dsv.Op, write func([]dsv.Op) error) error {
+// OpsIfUnchanged is like IfUnchanged for several operations. since has the offset for each key.
+func OpsIfUnchanged(since map[dsv.Key]dsv.Position, ops []dsv.Op) []dsv.Op {
 	conditional := slices.Clone(ops)
 	for i, op := range ops {
 		if offset := since[op.Key]; offset != (dsv.Position{}) {
 			conditional[i].IfUnchangedSince = offset.String()
 		}
 	}
-	err := write(conditional)
-	if mayBeTooOld(err) {
-		return write(ops)
-	}
-	return err
+	return conditional
 }
-
-// mayBeTooOld is true for any invalid request, since the releases word this refusal differently.
-// Nothing was written, and a request with another fault is refused again.
-func mayBeTooOld(err error) bool { return dsv.KindOf(err) == dsv.KindInvalid }
 
 // CurrentOffset returns the current offset for a secret, without reading its value.
 // It tries a request for each of the verbs list, read and history, and returns zero for a caller who has none of them.

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
@@ -27,8 +26,7 @@ func (j *job) ensureAttached(ctx context.Context) {
 		return
 	}
 	err := j.attach(ctx)
-	hasNoLabels := dsv.KindOf(err) == dsv.KindInvalid || isAbsent(err) // Below level 4, a node may lack the route.
-	if err != nil && !hasNoLabels {
+	if err != nil && !isAbsent(err) {
 		j.warn("its record %s may not be attached to it: %v", j.Record, err)
 	}
 }
@@ -37,9 +35,6 @@ func (j *job) attach(ctx context.Context) error {
 	record, err := j.client.Metadata(ctx, j.Record, nil)
 	if err != nil {
 		return err
-	}
-	if record.Level < meta.AttachedLevel {
-		j.mayDetach.Store(true)
 	}
 	if change := attachment.Under(j.root()); !record.Labels.Match(change.Labels) {
 		if _, _, err := j.readRecord(ctx); err != nil { // Attaching is permanent, so make sure that this is a rotation record.

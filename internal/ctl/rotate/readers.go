@@ -61,7 +61,7 @@ func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 	if err != nil {
 		return err
 	}
-	answer, err := lookup.LastReads(ctx, cmp.Or(j.Audit, j.client), filterFor(j.Secret, since))
+	answer, err := cmp.Or(j.Audit, j.client).AuditReaders(ctx, filterFor(j.Secret, since))
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -77,10 +76,8 @@ func Run(ctx context.Context, c *client.Client, entries []Entry, o Options) (Rep
 // runner holds what the jobs of one Run or Init share.
 type runner struct {
 	Options
-	client     *client.Client
-	view       preflight.Protection
-	noDueDates atomic.Bool // The cluster has refused a due date.
-	mayDetach  atomic.Bool // The cluster is below meta.AttachedLevel.
+	client *client.Client
+	view   preflight.Protection
 }
 
 func (p *runner) changesNothing() bool { return p.DryRun || p.Check }
@@ -108,15 +105,6 @@ func (p *runner) each(ctx context.Context, entries []Entry, do func(*job, contex
 		})
 	}
 	_ = jobs.Wait() // Their errors are in the results.
-	if p.noDueDates.Load() {
-		report.Warnings = append(report.Warnings, "below format level 6 the cluster stores no due dates, "+
-			"so no list or alert warns you if rotation stops. Monitor dsvctl rotate --check, or upgrade all nodes and run dsvctl log upgrade")
-	}
-	if p.mayDetach.Load() {
-		report.Warnings = append(report.Warnings, "below format level 7, "+
-			"a token with rights on the rotation records can get passwords that it may not read otherwise. "+
-			"Give those rights only to dsvctl rotate, or upgrade all nodes and run dsvctl log upgrade")
-	}
 	return report, nil
 }
 

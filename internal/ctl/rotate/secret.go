@@ -94,40 +94,24 @@ func (j *job) limitsOf(ctx context.Context, p dsv.Path) (dsv.Limits, error) {
 		return own.Effective, err
 	}
 	inherited, err := j.client.Limits(ctx, p.NS, nil)
-	if isAbsent(err) { // A node without that route has no limits.
-		return dsv.Limits{}, nil
-	}
 	return inherited.Effective, err
 }
 
 // publish writes the version after last, unless another worker has done so.
-// It omits the options that the cluster's format level does not support.
 func (j *job) publish(ctx context.Context, last currentVersion, value dsv.Secret, isJSON bool) error {
 	defer value.Wipe()
-	bare := ifVersion(0)
+	o := ifVersion(0)
 	if last.isLive {
-		bare = ifVersion(last.Version)
+		o = ifVersion(last.Version)
 	}
-	marked := *bare
-	marked.Force = true
-	marked.JSON = isJSON
-	marked.IfLastVersion = &last.Version
-	dated := marked
-	dated.Due = j.dueDate(time.Now())
-	dated.Metadata = &dsv.MetadataChange{Labels: j.labels()}
-
-	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Secret, value, o) }
-	written, err := preflight.WriteIfUnchanged(last.Position, dated, put)
-	for _, fewer := range []*client.WriteOptions{&marked, bare} {
-		if dsv.KindOf(err) == dsv.KindInvalid { // Nothing was written.
-			written, err = put(fewer)
-		}
-	}
+	o.Force = true
+	o.JSON = isJSON
+	o.IfLastVersion = &last.Version
+	o.Due = j.dueDate(time.Now())
+	o.Metadata = &dsv.MetadataChange{Labels: j.labels()}
+	written, err := j.client.Put(ctx, j.Secret, value, preflight.IfUnchanged(last.Position, *o))
 	if err != nil {
 		return err
-	}
-	if written.Due.IsZero() {
-		j.noDueDates.Store(true)
 	}
 	j.result.State = Rotated
 	j.result.Version = written.Version
@@ -139,18 +123,13 @@ func (j *job) publish(ctx context.Context, last currentVersion, value dsv.Secret
 func (j *job) updateDueDate(ctx context.Context, secret currentVersion, published time.Time) {
 	due := j.dueDate(published)
 	isRight := secret.Due.Sub(due).Abs() <= dueTolerance
-	if isRight || j.changesNothing() || j.noDueDates.Load() {
+	if isRight || j.changesNothing() {
 		return
 	}
 	change := dsv.MetadataChange{Due: &dsv.Time{Time: due}, Labels: j.labels()}
-	set := func(o *client.WriteOptions) (dsv.Written, error) {
-		return j.client.SetMetadata(ctx, j.Secret, change, o)
-	}
-	switch _, err := preflight.WriteIfUnchanged(secret.Position, *ifVersion(secret.Version), set); {
-	case err == nil, dsv.KindOf(err) == dsv.KindPrecondition: // A newer version brings its own date.
-	case dsv.KindOf(err) == dsv.KindInvalid, isAbsent(err): // Below level 4, a node may lack the route.
-		j.noDueDates.Store(true)
-	default:
+	_, err := j.client.SetMetadata(ctx, j.Secret, change, preflight.IfUnchanged(secret.Position, *ifVersion(secret.Version)))
+	hasChanged := dsv.KindOf(err) == dsv.KindPrecondition || isAbsent(err) // A newer version brings its own date.
+	if err != nil && !hasChanged {
 		j.warn("its due date is not set: %v", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/rotate/target"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
@@ -130,15 +129,10 @@ func (j *job) storeRecord(ctx context.Context, s *state, r rotationRecord) error
 	r.Format = recordFormat
 	value := dsv.SecretOf(encode(r))
 	defer value.Wipe()
-	bare := *ifVersion(s.stored.Version)
-	labeled := bare
-	labeled.Force = true // The next version number shuts out the other workers.
-	labeled.Metadata = attachment.Under(j.root())
-	put := func(o *client.WriteOptions) (dsv.Written, error) { return j.client.Put(ctx, j.Record, value, o) }
-	written, err := preflight.WriteIfUnchanged(s.stored.Position, labeled, put)
-	if dsv.KindOf(err) == dsv.KindInvalid { // The cluster's level has no labels, and nothing was written.
-		written, err = preflight.WriteIfUnchanged(s.stored.Position, bare, put)
-	}
+	o := ifVersion(s.stored.Version)
+	o.Force = true // The next version number shuts out the other workers.
+	o.Metadata = attachment.Under(j.root())
+	written, err := j.client.Put(ctx, j.Record, value, preflight.IfUnchanged(s.stored.Position, *o))
 	if err != nil {
 		return err
 	}

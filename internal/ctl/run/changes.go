@@ -86,32 +86,20 @@ type Watcher struct {
 	hidden          dsv.Protected
 	hiddenCheckedAt time.Time // when findHidden last queried the protected prefixes
 
-	cursor       string       // of the last answer
-	isOldNode    bool         // the node can watch only one namespace, and reports a secret that has no value yet as removed
-	lastResponse *dsv.Changes // from such a node
+	cursor string // of the last answer
 }
 
 // Start sets the point from which changes are reported.
 func (w *Watcher) Start(ctx context.Context) error {
 	if !w.Below { // A right to a namespace below this one is not enough.
-		first, err := w.Client.Watch(ctx, w.Namespace, "", nil)
-		if err != nil {
+		if _, err := w.Client.Watch(ctx, w.Namespace, "", nil); err != nil {
 			return err
 		}
-		w.lastResponse = &first
 	}
-	_, err := w.poll(ctx)
-	if err == nil {
-		return w.findHidden(ctx)
-	}
-	if dsv.KindOf(err) != dsv.KindNotFound {
+	if _, err := w.poll(ctx); err != nil {
 		return err
 	}
-	if w.Below {
-		return dsv.Invalid("", "this node is too old to watch the namespaces below one: upgrade it, or leave out --recursive")
-	}
-	w.isOldNode = true
-	return nil
+	return w.findHidden(ctx)
 }
 
 // Each calls handle for each change in order, until ctx is done, handle fails, or the cluster refuses the caller.
@@ -127,7 +115,6 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid:
 			return err
 		case kind == dsv.KindGone && !missed:
-			w.lastResponse = nil
 			w.cursor = ""
 			missed = true
 			continue
@@ -175,24 +162,13 @@ func (w *Watcher) findHidden(ctx context.Context) error {
 
 // poll makes one request. After an error, the next one asks for the same changes.
 func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
-	if !w.isOldNode {
-		got, err := w.Client.WatchTree(ctx, w.Namespace.String(), w.cursor)
-		if err != nil {
-			return nil, err
-		}
-		w.cursor = got.Cursor
-		isUnwanted := func(n dsv.Name) bool { return !w.Below && n.Namespace != w.Namespace.String() }
-		return changesOf(slices.DeleteFunc(got.Changes, isUnwanted))
-	}
-	got, err := w.Client.Watch(ctx, w.Namespace, "", w.lastResponse)
+	got, err := w.Client.WatchTree(ctx, w.Namespace.String(), w.cursor)
 	if err != nil {
 		return nil, err
 	}
-	w.lastResponse = &got
-	for i := range got.Changes {
-		got.Changes[i].Namespace = w.Namespace.String()
-	}
-	return changesOf(got.Changes)
+	w.cursor = got.Cursor
+	isUnwanted := func(n dsv.Name) bool { return !w.Below && n.Namespace != w.Namespace.String() }
+	return changesOf(slices.DeleteFunc(got.Changes, isUnwanted))
 }
 
 func changesOf(names []dsv.Name) (changes []Change, _ error) {

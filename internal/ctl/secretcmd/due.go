@@ -91,9 +91,7 @@ func withoutDue(ctx context.Context, c *client.Client, p dsv.Path, w dsv.Written
 
 // setDue changes the due date of a secret that is as it was read.
 func setDue(ctx context.Context, c *client.Client, p dsv.Path, due dsv.Time, read dsv.Position, o client.WriteOptions) (dsv.Written, error) {
-	return preflight.WriteIfUnchanged(read, o, func(o *client.WriteOptions) (dsv.Written, error) {
-		return c.SetMetadata(ctx, p, dsv.MetadataChange{Due: &due}, o)
-	})
+	return c.SetMetadata(ctx, p, dsv.MetadataChange{Due: &due}, preflight.IfUnchanged(read, o))
 }
 
 func secretDue(a *cmdutil.App) *cobra.Command {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
@@ -19,7 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
-	"github.com/dsvault/dsv/internal/protocol/carried"
 )
 
 type importOptions struct {
@@ -197,23 +195,12 @@ func (o *importOptions) readFile(ctx context.Context, a *cmdutil.App, in *transf
 	})
 }
 
-// store stores what was read. A cluster below level 4 refuses the mark of a JSON object, and gets the values without it.
+// store stores what was read.
 func (o *importOptions) store(ctx context.Context, a *cmdutil.App, c *client.Client, in *transfer.Importer, from string) error {
 	all, objects, err := in.Result(from)
 	if err != nil {
 		return err
 	}
 	in.WarnOfLimits(ctx, c)
-	err = o.storeAll(ctx, a, c, from, in.Namespace, all, objects)
-	if len(objects) == 0 || dsv.KindOf(err) != dsv.KindInvalid {
-		return err
-	}
-	for _, with := range objects {
-		if with != (transfer.Attributes{Properties: carried.Properties{JSON: true}}) { // No secret comes without its expiry or its labels.
-			return err
-		}
-	}
-	a.Note("note: %v\nTrying again without marking the values as JSON objects, which only Vault's clients need. "+
-		"To mark them later, import again with --update", err)
-	return o.storeAll(ctx, a, c, from, in.Namespace, all, nil)
+	return o.storeAll(ctx, a, c, from, in.Namespace, all, objects)
 }

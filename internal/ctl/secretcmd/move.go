@@ -105,7 +105,7 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	if err := m.Plan(ctx); err != nil {
 		return err
 	}
-	if err := printMove(a, m); err != nil || len(m.Secrets) == 0 {
+	if err := printMove(a, m); err != nil {
 		return err
 	}
 	for _, warning := range m.Warnings {

@@ -93,12 +93,11 @@ record first, and run dsvctl rotate init after the destroy.`,
 		if err != nil {
 			return dsv.Written{}, err
 		}
-		return preflight.WriteIfUnchanged(promptedAt, *o, func(o *client.WriteOptions) (dsv.Written, error) {
-			if all {
-				return c.DestroyAll(cmd.Context(), p, o)
-			}
-			return c.Destroy(cmd.Context(), p, versionNumbers(versions), o)
-		})
+		o = preflight.IfUnchanged(promptedAt, *o)
+		if all {
+			return c.DestroyAll(cmd.Context(), p, o)
+		}
+		return c.Destroy(cmd.Context(), p, versionNumbers(versions), o)
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
 	cmd.Flags().BoolVar(&all, "all", false, "all versions")
@@ -123,9 +122,7 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		w, err := preflight.WriteIfUnchanged(promptedAt, client.WriteOptions{}, func(o *client.WriteOptions) (dsv.Written, error) {
-			return c.Purge(cmd.Context(), p, o)
-		})
+		w, err := c.Purge(cmd.Context(), p, preflight.IfUnchanged(promptedAt, client.WriteOptions{}))
 		if err != nil {
 			return err
 		}

@@ -68,10 +68,10 @@ func ifVersionFlag(cmd *cobra.Command) func() *uint64 {
 // writeFunc is Client.Create, Update or Put.
 type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error)
 
-// unchangedSince returns a write that is refused if its secret has changed since a read: see [preflight.WriteIfUnchanged].
+// unchangedSince returns a write that is refused if its secret has changed since a read: see [preflight.IfUnchanged].
 func unchangedSince(read dsv.Position, write writeFunc) writeFunc {
 	return func(c *client.Client, ctx context.Context, p dsv.Path, value dsv.Secret, o *client.WriteOptions) (dsv.Written, error) {
-		return preflight.WriteIfUnchanged(read, *o, func(o *client.WriteOptions) (dsv.Written, error) { return write(c, ctx, p, value, o) })
+		return write(c, ctx, p, value, preflight.IfUnchanged(read, *o))
 	}
 }
 

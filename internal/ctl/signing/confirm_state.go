@@ -113,9 +113,6 @@ func appliedBy(status dsv.Status) dsv.SettingApplied {
 	own := status.Members[0].SettingsRevision
 	for _, m := range status.Members[1:] {
 		lacks := m.SettingsRevision < own || m.SettingsRevision/dsv.LogPlaces != own/dsv.LogPlaces
-		if own == 0 { // A node of release 0.5 tells only whether a member has answered and follows the log.
-			lacks = m.Shards < 0 || m.Stalled
-		}
 		if lacks {
 			done.Missing = append(done.Missing, m.Node)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
-// moveLevel is the format level from which a purge can require that its secret has not changed.
-const moveLevel = 6
+// moveLevel is the format level from which a move keeps the mark of an exposure.
+const moveLevel = 7
 
 // Move renames secrets in one cluster: it imports each under its new name, compares, and purges the old one.
 // It keeps no state of its own, and never removes anything at the target. Call Plan, and then Run.
@@ -51,20 +51,7 @@ func (m *Move) source() migrate.Cluster {
 func (m *Move) movesNamespace() bool { return m.From.Key.IsZero() }
 
 // Plan finds the secrets, and refuses the whole move if one of them cannot move. It reads no value, and writes nothing.
-// It succeeds with no secrets if the source names rotation records that have already moved with their secrets.
 func (m *Move) Plan(ctx context.Context) error {
-	err := m.plan(ctx)
-	isMissing := dsv.KindOf(err) == dsv.KindNotFound && (!m.movesNamespace() || len(m.Secrets) == 0)
-	if isMissing && m.noteMovedRotationRecords(ctx) {
-		m.Secrets = nil
-		m.Warnings = nil
-		m.Costs = nil
-		return nil
-	}
-	return err
-}
-
-func (m *Move) plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
 	}
@@ -172,7 +159,7 @@ func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err e
 	case origin == nil:
 		return faultOf(s.From, dsv.CodeNotFound, "does not exist: check the name, or whether it has moved already"), nil
 	case origin.Metadata.Level < moveLevel:
-		return nil, dsv.Invalid("", "a move needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
+		return nil, dsv.Invalid("", "a move needs format level 7: upgrade all nodes, then run dsvctl log upgrade")
 	case origin.Metadata.Importing:
 		return faultOf(s.From, dsv.CodeImporting, "is not complete: first finish the import or the move that is creating it"), nil
 	case len(hidden) > 0 && !m.DropDeleted:

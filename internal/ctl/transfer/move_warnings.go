@@ -23,10 +23,6 @@ func (m *Move) warn(format string, args ...any) {
 
 func (m *Move) findWarnings(ctx context.Context) error {
 	for i, s := range m.Secrets {
-		if exposed := s.History.Origin.Exposed; len(exposed) > 0 {
-			m.warn("a theft has exposed %s of %s. Below format level 7, status and --stolen will not report that under the new name: "+
-				"first give it a new value, and destroy what is exposed", versionList(exposed), s.From)
-		}
 		if hidden := s.History.Recoverable(); len(hidden) > 0 {
 			m.warn("the deleted %s of %s will be destroyed", versionList(hidden), s.From)
 		}

@@ -123,16 +123,7 @@ func (r *Removal) remove(ctx context.Context, l migrate.Listed) (dsv.Written, er
 	if r.Purge {
 		remove = r.Client.Purge
 	}
-	written, err := remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
-	if dsv.KindOf(err) != dsv.KindInvalid {
-		return written, err
-	}
-	// Below level 6, the log can compare only the version.
-	byVersion := &client.WriteOptions{IfVersion: &l.Version}
-	if l.Deleted {
-		byVersion = &client.WriteOptions{IfVersion: new(uint64), IfLastVersion: &l.Version}
-	}
-	return remove(ctx, l.Path, byVersion)
+	return remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
 }
 
 func (r *Removal) updateSince(at dsv.Time) {

@@ -3,14 +3,12 @@ package transfer
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
@@ -199,40 +197,4 @@ func (m *Move) findRotationRecords(ctx context.Context) (records []*MovedSecret,
 		return nil, refusal(faults, "nothing was moved")
 	}
 	return records, nil
-}
-
-// noteMovedRotationRecords prints a note for each rotation record that an earlier move has already taken to
-// the target, and reports whether it found any. Scripts for release 0.4 move a rotation record in a separate
-// step, after its secret.
-func (m *Move) noteMovedRotationRecords(ctx context.Context) (found bool) {
-	if !m.movesNamespace() {
-		return m.noteIfRotationRecordMoved(ctx, m.From, m.To)
-	}
-	target := migrate.Cluster{Client: m.Client, Namespace: m.To.NS.String(), Below: m.Below}
-	listed, _ := target.List(ctx, dsv.ListOptions{Deleted: true}) // Without an answer, the source counts as missing.
-	for _, l := range listed {
-		below := strings.TrimPrefix(l.Path.NS.String(), target.Namespace)
-		from, err := dsv.ParsePath(m.From.NS.String()+below, l.Path.Key.String())
-		if err == nil && attachment.MayBeRotationRecord(l.Path, l.Labels) && m.noteIfRotationRecordMoved(ctx, from, l.Path) {
-			found = true
-		}
-	}
-	return found
-}
-
-func (m *Move) noteIfRotationRecordMoved(ctx context.Context, from, to dsv.Path) bool {
-	_, err := m.Client.Metadata(ctx, from, nil)
-	if dsv.CodeOf(err) != dsv.CodeNotFound {
-		return false
-	}
-	movedTo := dsv.AsError(err).MovedTo
-	there, err := migrate.Cluster{Client: m.Client, Namespace: to.NS.String()}.History(ctx, to.Key.String())
-	if err != nil || there.Origin == nil || !there.Origin.Imported || !attachment.MayBeRotationRecord(to, there.Labels) {
-		return false
-	}
-	if movedTo != to.String() && (movedTo != "" || there.Origin.Metadata.Level >= meta.GoneLevel) {
-		return false
-	}
-	m.Note("note: the rotation record %s is at %s already, since a record moves with its secret", from, to)
-	return true
 }

@@ -28,7 +28,7 @@ type pair struct {
 	change SyncChange
 
 	kept          []uint64 // versions that only the source has trimmed
-	losesExposure bool     // one of the clusters is too old to copy the mark that a compromise has exposed the secret
+	losesExposure bool     // the source is below level 7, and does not give the mark that a compromise has exposed the secret
 }
 
 // isCopy reports whether a secret with this sync mark is an unmodified copy of the pair's original.
@@ -83,7 +83,7 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 	if !s.Prune {
 		p.kept = migrate.LossOf(source, copied).Trimmed
 	}
-	exposed := s.source.secrets[p.name].Stolen || source.Origin != nil && len(source.Origin.Exposed) > 0
+	exposed := s.source.secrets[p.name].Stolen || source.Origin != nil && source.Origin.Stolen
 	p.losesExposure = exposed && !slices.ContainsFunc(source.Versions, func(v migrate.Version) bool { return v.Exposure != "" })
 	state, ops := p.steps(source, copied, divergence != "")
 	if len(ops) == 0 {
@@ -215,11 +215,6 @@ func (s *Sync) apply(ctx context.Context, p *pair, copied migrate.History, ops [
 		op.Key = p.path.Key
 		op.IfUnchangedSince = since
 		done, err := s.Target.Batch(ctx, p.path.NS, []dsv.Op{op}, nil)
-		if dsv.KindOf(err) == dsv.KindInvalid && op.Import != nil && op.Import.Exposure != "" {
-			p.losesExposure = true
-			op.Import.Exposure = ""
-			done, err = s.Target.Batch(ctx, p.path.NS, []dsv.Op{op}, nil)
-		}
 		if err != nil {
 			return err
 		}

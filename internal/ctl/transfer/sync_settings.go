@@ -16,7 +16,7 @@ import (
 // syncSettings imports the limits of namespaces, and the mounts.
 func (s *Sync) syncSettings(ctx context.Context) (faults []dsv.Fault, _ error) {
 	mounts, err := s.Source.Mounts(ctx, s.From)
-	if err != nil && dsv.KindOf(err) != dsv.KindNotFound { // An older release has no mounts.
+	if err != nil {
 		return nil, sourceError(err)
 	}
 	wanted := slices.DeleteFunc(slices.Clone(mounts), func(m dsv.Mount) bool {
@@ -109,7 +109,9 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 	case s.DryRun:
 		s.Note("would set the limits of %s", to)
 	default:
-		if got, err = s.setLimits(ctx, to, migrate.LimitsChange(got.Limits, want.Limits), mark); err != nil {
+		change := migrate.LimitsChange(got.Limits, want.Limits)
+		change.SyncMark = mark // A later run may change limits that have this mark.
+		if got, err = s.Target.SetLimits(ctx, to, change, nil); err != nil {
 			return err
 		}
 		s.Note("set the limits of %s", to)
@@ -122,18 +124,6 @@ func (s *Sync) syncLimits(ctx context.Context, name string) error {
 		s.Note("WARNING: %s inherits other limits here than at the source: compare dsvctl ns limits on both sides", to)
 	}
 	return nil
-}
-
-// setLimits sets the limits and marks them as imported, so that a later run may change them.
-// A target below level 7 accepts no mark.
-func (s *Sync) setLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, mark string) (dsv.NamespaceLimits, error) {
-	marked := change
-	marked.SyncMark = mark
-	limits, err := s.Target.SetLimits(ctx, ns, marked, nil)
-	if dsv.KindOf(err) == dsv.KindInvalid {
-		return s.Target.SetLimits(ctx, ns, change, nil)
-	}
-	return limits, err
 }
 
 // hasLocalSecrets reports whether the target has, or may hide, secrets in or below a namespace that are not copies.

@@ -112,11 +112,7 @@ func (u *Undo) commit(ctx context.Context, steps []Step) error {
 		ops = append(ops, op)
 		seen[op.Key] = s.plannedAt
 	}
-	var result dsv.BatchResult
-	err := preflight.BatchIfUnchanged(seen, ops, func(ops []dsv.Op) (err error) {
-		result, err = u.Client.Batch(ctx, steps[0].Path.NS, ops, nil)
-		return err
-	})
+	result, err := u.Client.Batch(ctx, steps[0].Path.NS, preflight.OpsIfUnchanged(seen, ops), nil)
 	overtaken := []dsv.Code{dsv.CodeVersionMismatch, dsv.CodeExists, dsv.CodeNotFound, dsv.CodeExpired, dsv.CodeDestroyed}
 	if slices.Contains(overtaken, dsv.CodeOf(err)) {
 		var changed fmt.Stringer = steps[0].Path.NS

@@ -14,7 +14,7 @@ import (
 // message that a rotation sends, one worker is paused before it and another is killed before it. The first wakes with
 // its connections open, after the same user has got a later password.
 func TestNoLoginFails(t *testing.T) {
-	withOwnCluster := func(t testing.TB) *site { return siteOn(t, ownCluster(t, ""), workerVerbs) }
+	withOwnCluster := func(t testing.TB) *site { return siteOn(t, ownCluster(t), workerVerbs) }
 	eachServer(t, withOwnCluster, func(t *testing.T, d *database) {
 		d.keys = "timeout: " + waitTimeout.String() // A worker that wakes must not give up by itself.
 		file := d.file("rotate.yaml")

@@ -3,20 +3,17 @@ package rotation
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv/internal/ctl/rotate"
 	"github.com/dsvault/dsv/internal/ctl/rotate/target"
-	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestRedisAsPeopleHaveIt(t *testing.T) {
 	scenarios{
 		"no aclfile": noACLFile, "a legacy setup": legacyRewrite, "lost passwords": lostPasswords, "a disabled user": disabledUser,
-		"a late restoration": lateRestoration, "a Sentinel": sentinel, "a worker of 0.4": earlierWorker,
+		"a late restoration": lateRestoration, "a Sentinel": sentinel,
 		"an aclfile without the default user": openDefaultUser, "a default user for probes": defaultUserForProbes,
 		"a server that never had a password": openOnPurpose,
 	}.on(t, "redis", "valkey")
@@ -114,19 +111,6 @@ func legacyRewrite(d *database) {
 	d.rotate(6, "no aclfile", d.file("rotate.yaml"), "--now")
 	d.restart()
 	d.checkOverlap("after a restart")
-}
-
-func earlierWorker(d *database) {
-	t := d.t.(*testing.T)
-	long.Only(t)
-	d.start()
-	d.options = noRewrite
-	file := d.file("rotate.yaml")
-	worker := d.dsvctl(d.token, "rotate", file, "--now")
-	worker.Path = filepath.Join(release.Named("0.4").Bin(t), "dsvctl")
-	d.must(worker.run())
-	d.rotate(0, "keeps a server from starting", file, "--now")
-	d.checkOverlap("after workers of both releases")
 }
 
 func lostPasswords(d *database) {

@@ -81,8 +81,8 @@ func newSite(t testing.TB) *site {
 	return siteOn(t, c, workerVerbs)
 }
 
-func ownCluster(t testing.TB, bin string) *cluster.Cluster {
-	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir(), Bin: bin})
+func ownCluster(t testing.TB) *cluster.Cluster {
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}

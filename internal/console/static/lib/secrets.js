@@ -48,19 +48,9 @@ export async function* listSecrets(namespace, signal, filter = { deleted: true }
   }
 }
 
-/** Is like listSecrets, and adds the last changes unless the node is too old for that. @param {string} namespace @param {AbortSignal} signal */
-export async function* listWithChanges(namespace, signal) {
-  let after = "";
-  try {
-    for await (const names of listSecrets(namespace, signal, { deleted: true, last_change: true })) {
-      after = names.at(-1)?.key ?? after;
-      yield names;
-    }
-  } catch (error) {
-    if (!hasStatus(error, 400)) throw error;
-    yield* listSecrets(namespace, signal, { deleted: true, after });
-  }
-}
+/** Is like listSecrets, and adds the last changes. @param {string} namespace @param {AbortSignal} signal */
+export const listWithChanges = (namespace, signal) =>
+  listSecrets(namespace, signal, { deleted: true, last_change: true });
 
 /**
  * Returns the secrets by key, by default with the deleted ones.
@@ -211,8 +201,10 @@ export function splitBatches(operations) {
 export async function write(namespace, operations) {
   if (isProtected(namespace))
     throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
+  const conditional = operations.map(({ seen, ...rest }) => ({ ...rest, if_unchanged_since: seen?.position }));
   try {
-    return await writeUnchanged(namespace, operations);
+    const options = { body: { operations: conditional }, idempotencyKey: crypto.randomUUID() };
+    return (await request(namespaceURL(namespace) + "/batch", options)).results;
   } catch (error) {
     if (
       hasStatus(error, 404, 409, 412) &&
@@ -251,23 +243,4 @@ export async function writeInBatches(namespace, operations, done, onStored) {
     count += batch.length;
     onStored?.(batch);
   }
-}
-
-/** @param {string} namespace @param {Operation[]} operations @returns {Promise<Written[]>} */
-async function writeUnchanged(namespace, operations) {
-  /** @param {object[]} operations */
-  async function send(operations) {
-    const options = { body: { operations }, idempotencyKey: crypto.randomUUID() };
-    return (await request(namespaceURL(namespace) + "/batch", options)).results;
-  }
-  try {
-    return await send(operations.map(({ seen, ...rest }) => ({ ...rest, if_unchanged_since: seen?.position })));
-  } catch (error) {
-    if (!hasStatus(error, 400) || error.field !== "if_unchanged_since") throw error;
-  }
-  // Below level 7, the log compares only the numbers of versions.
-  const recreated = await Promise.all(operations.map(({ seen }) => seen && isRecreated(seen)));
-  if (recreated.includes(true))
-    throw new Problem(412, { code: "version_mismatch", index: recreated.indexOf(true) + 1 });
-  return send(operations.map((operation) => ({ ...operation, seen: undefined })));
 }

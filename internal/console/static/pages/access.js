@@ -53,9 +53,9 @@ function identity(me) {
   ]);
 }
 
-/** A node of an older release names only a single role. @param {{role?: string, roles?: string[]}} holder */
-function roleNames({ role, roles }) {
-  return roles?.join(", ") ?? role ?? "";
+/** @param {{roles?: string[]}} holder */
+function roleNames({ roles }) {
+  return roles?.join(", ") ?? "";
 }
 
 /** @param {Rule[]} rules */

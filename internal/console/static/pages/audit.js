@@ -135,11 +135,9 @@ function gapText({ node, kind, from, until }) {
   return `Records${node && ` of ${node}`} are missing${period}: ${GAP_CAUSES[kind] ?? kind}.`;
 }
 
-/** Says which records an answer lacks, if any. Earlier releases list no gaps. @param {Coverage} coverage */
-export function coverageNotice({ gaps, silent, damaged, reads_complete, reads_complete_since }) {
-  const lacking = [...(silent ?? []), ...(damaged ?? [])];
-  const missing = gaps?.map(gapText) ?? lacking.map((node) => `Records of ${node} are not available.`);
-  const readsComplete = reads_complete ?? reads_complete_since;
-  const reads = readsComplete ? "The other nodes still show each read." : "Reads may be missing too.";
+/** Says which records an answer lacks, if any. @param {Coverage} coverage */
+export function coverageNotice({ gaps, reads_complete }) {
+  const missing = gaps?.map(gapText) ?? [];
+  const reads = reads_complete ? "The other nodes still show each read." : "Reads may be missing too.";
   return missing.length > 0 && notice("warn", [...missing, reads].join(" "));
 }

@@ -1,7 +1,7 @@
 // Who still uses an old version of a secret. The node gives the verdict.
 
 /** @import {AuditReader, AuditReaders, Path} from "../lib/types.js" */
-import { hasStatus, request } from "../lib/api.js";
+import { request } from "../lib/api.js";
 import { div } from "../lib/dom.js";
 import { shellWord } from "../lib/text.js";
 import { badge, command, muted, notice, table, when } from "../lib/widgets.js";
@@ -9,11 +9,8 @@ import { callerOf, coverageNotice } from "./audit.js";
 
 /** @param {Path} path @param {AbortSignal} signal */
 export async function readersBehind({ namespace, key }, signal) {
-  /** @type {AuditReaders | undefined} */
-  const answer = await request("/v1/audit/readers", { query: { namespace, key }, signal }).catch((error) => {
-    if (!hasStatus(error, 404)) throw error;
-  });
-  if (!answer) return muted("This node is too old to show this. Upgrade it.");
+  /** @type {AuditReaders} */
+  const answer = await request("/v1/audit/readers", { query: { namespace, key }, signal });
   const { verdict, behind, ended, uncertain } = answer;
   /** @param {string} reason @param {(reader: AuditReader) => boolean | undefined} applies */
   const doubt = (reason, applies) =>

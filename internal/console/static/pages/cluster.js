@@ -95,9 +95,7 @@ function lostContact(error, last) {
 function findingsCard(status) {
   const all = status.findings ?? [];
   const causes = all.filter((f) => !f.caused_by).map((f) => findingRow(f, all));
-  // Nodes of earlier releases send only texts.
-  const rows = status.findings ? causes : [...status.why, ...status.warnings].map((text) => h("p", {}, text));
-  return rows.length > 0 && card("Findings", rows);
+  return causes.length > 0 && card("Findings", causes);
 }
 
 /** Shows a cause with the effects that follow it in the list. @param {Finding} cause @param {Finding[]} all */

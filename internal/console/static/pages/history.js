@@ -2,7 +2,7 @@
 
 /** @import {Authored, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
-import { hasStatus, request } from "../lib/api.js";
+import { request } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
 import { dialogActions, form, openDialog, submit, timeField } from "../lib/forms.js";
 import { namespaceURL } from "../lib/secrets.js";
@@ -73,11 +73,7 @@ async function entryList(namespace, signal) {
     before = next;
     more.hidden = !next;
   }
-  try {
-    await extend();
-  } catch (error) {
-    throw hasStatus(error, 404) ? new Error("This node is too old to list a namespace's history. Upgrade it.") : error;
-  }
+  await extend();
   return list.children.length > 0
     ? [list, more]
     : emptyState("No changes that you may see", "Each namespace below this one has its own history.");

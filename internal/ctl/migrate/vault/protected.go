@@ -17,7 +17,7 @@ func (v *Client) refuseProtected(ctx context.Context, folder string) error {
 	}
 	native := http.Header{"Authorization": {"Bearer " + v.token}} // Vault's headers would select Vault's routes.
 	answer, err := v.send(ctx, v.addr.JoinPath("v1", "whoami").String(), native)
-	if err != nil || answer.notFound() { // An older release protects nothing.
+	if err != nil {
 		return err
 	}
 	if answer.status != http.StatusOK {

@@ -1,6 +1,4 @@
-// Package written says which events of the audit log have stored a value, and joins such writes with reads. Nodes use
-// it, and so does dsvctl for nodes that report only reads.
-package written
+package query
 
 import (
 	"cmp"
@@ -9,14 +7,14 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Ops returns the operations under which a write of a value may be recorded.
-func Ops() []dsv.AuditOp {
+// writeOps returns the operations under which a write of a value may be recorded.
+func writeOps() []dsv.AuditOp {
 	return []dsv.AuditOp{dsv.AuditCreate, dsv.AuditUpdate, dsv.AuditPut, dsv.AuditImport, dsv.AuditRequest}
 }
 
-// MayHaveStored reports whether an event of one of Ops may have stored a value. A write of the value that was current
+// mayHaveStored reports whether an event of one of writeOps may have stored a value. A write of the value that was current
 // already has stored none, but its comparison is among the reads.
-func MayHaveStored(e dsv.AuditFacts) bool {
+func mayHaveStored(e dsv.AuditFacts) bool {
 	switch {
 	case e.Operation == dsv.AuditRequest: // The last sum of a caller who is over its budget has lost the operation.
 		return e.Summed && e.Namespace == "" && e.Caller != "" && e.Outcome == dsv.AuditOK
@@ -26,9 +24,9 @@ func MayHaveStored(e dsv.AuditFacts) bool {
 	return e.Outcome == dsv.AuditOK || e.Outcome == string(dsv.CodeOutcomeUnknown)
 }
 
-// Join adds writes to reads, and sorts the result as [dsv.AuditReads] is. A version that its writer has also read keeps
+// joinWrites adds writes to reads, and sorts the result as [dsv.AuditReads] is. A version that its writer has also read keeps
 // the row of those reads.
-func Join(reads, writes []dsv.AuditUse) []dsv.AuditUse {
+func joinWrites(reads, writes []dsv.AuditUse) []dsv.AuditUse {
 	subjectOf := func(u dsv.AuditUse) dsv.AuditUse {
 		return dsv.AuditUse{Namespace: u.Namespace, Key: u.Key, Version: u.Version, State: u.State, Caller: u.Caller, MovedTo: u.MovedTo}
 	}

@@ -2,7 +2,6 @@ package lookup
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"path"
@@ -10,20 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/audit/readers"
 )
-
-// LastReads is [client.Client.AuditReaders], but also works with a node that lacks that route. Such a node tells no replicas
-// apart and may not know the newest version yet, so go by the numbers of the versions, and not by the verdict.
-func LastReads(ctx context.Context, c *client.Client, f dsv.AuditFilter) (dsv.AuditReaders, error) {
-	answer, err := c.AuditReaders(ctx, f)
-	if dsv.KindOf(err) != dsv.KindNotFound {
-		return answer, err
-	}
-	found, err := c.AuditReads(ctx, f, dsv.AuditByCaller)
-	return readers.Question{AuditFilter: f}.Answer(found), err
-}
 
 // ExceptReaders has the patterns of readers to leave out. A pattern names a caller, a replica or NS:KEY, and * matches any text.
 type ExceptReaders []string
