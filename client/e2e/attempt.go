@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/protocol/request"
@@ -97,10 +96,6 @@ func (a *attempt) seal(w *request.Write, gateway dsv.NodeID, basis request.Basis
 	prepare, shards, err := w.Seal(&a.cluster.Config, a.tx, gateway, basis)
 	defer crypt.Wipe(slices.Concat(shards...))
 	if err != nil {
-		return nil, err
-	}
-	// The holders would stage a write that is void at the active level, and it would get no verdict until it expires.
-	if err := request.CheckLevel(meta.DecodePrepare(prepare), a.cluster.Level); err != nil {
 		return nil, err
 	}
 	a.prepareBody = prepare

@@ -120,8 +120,6 @@ func (l *login) findKey(ctx context.Context, c *cluster) error {
 	switch {
 	case l.issuerKey != nil:
 		return nil
-	case refused != nil && c.Level < auth.EndToEndLoginLevel:
-		return auth.ErrEndToEndLoginLevel
 	case refused != nil:
 		return refused
 	case len(answers) < c.Q.K:

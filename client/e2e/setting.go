@@ -25,9 +25,6 @@ func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv
 	m := message{target: e2e.PathSettings, header: http.Header{"Content-Type": {"application/json"}}, body: body, id: rand.Text()}
 	sent := false
 	err := s.retry(ctx, func(c *cluster) error {
-		if c.Level < e2e.SettingsLevel {
-			return client.ErrNeedsGateway
-		}
 		sent = true
 		members := c.ranked(c.Members)
 		need := max(c.Q.K, len(members)-(c.Q.K-1))

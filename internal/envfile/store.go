@@ -80,11 +80,8 @@ func (a *attempt) confirmUnchanged(ctx context.Context, m request.Meta) error {
 	update := dsv.Op{Kind: dsv.OpUpdate, Key: first.Key, Value: first.Value, IfVersion: &now[n].Version}
 	update = carried.OfFound(now[n].Found).Apply(update)
 	m.KeepSame = true
-	var written dsv.Written
-	err = request.IfUnchanged(update, now[n].Position, func(op dsv.Op) (err error) {
-		written, err = a.secrets.Write(ctx, a.Namespace, op, m)
-		return err
-	})
+	update.IfUnchangedSince = now[n].Position.String()
+	written, err := a.secrets.Write(ctx, a.Namespace, update, m)
 	if err != nil {
 		return a.writeError(err)
 	}

@@ -18,11 +18,8 @@ type Accessor [sha256.Size]byte
 // String returns enough of the accessor to tell tokens apart.
 func (a Accessor) String() string { return hex.EncodeToString(a[:accessorSize/2]) }
 
-// CheckedAccessorLevel is the format level from which all nodes also recognize an accessor in its checked form.
-const CheckedAccessorLevel = 7
-
-// The checked form has the length and the alphabet of [Accessor.String], so that the programs of release 0.4 pass it on.
-// It has check digits in the place of the last third.
+// The checked form has the length and the alphabet of [Accessor.String]. It has check digits in the place of the
+// last third.
 const (
 	checkDigits = accessorSize / 3
 	// maxTypos is how many check digits may be wrong in a text that is treated as a mistyped checked form. With more
@@ -64,17 +61,12 @@ func CheckAccessor(short string) (checked bool, _ error) {
 }
 
 // AccessorText returns the token's [Accessor.String], and for a child a dot and its link in base64url. No node stores
-// children, so the link is what lets a parent find one. This is the accessor of an end-to-end token at any level, since
-// the clients of release 0.4 work it out themselves.
+// children, so the link is what lets a parent find one. This is the accessor of an end-to-end token, which its client
+// works out itself.
 func (c *Chain) AccessorText() string { return c.withLink(c.Accessor().String()) }
 
-// AccessorTextAt returns the accessor that users see for a token that is not end-to-end, at the given format level.
-func (c *Chain) AccessorTextAt(level uint32) string {
-	if level < CheckedAccessorLevel {
-		return c.AccessorText()
-	}
-	return c.withLink(c.Accessor().checked())
-}
+// CheckedAccessorText returns the accessor that users see for a token that is not end-to-end.
+func (c *Chain) CheckedAccessorText() string { return c.withLink(c.Accessor().checked()) }
 
 func (c *Chain) withLink(short string) string {
 	if len(c.Links) == 0 {
@@ -85,7 +77,7 @@ func (c *Chain) withLink(short string) string {
 	return short + "." + base64.RawURLEncoding.EncodeToString(b.BytesOrPanic())
 }
 
-// ParseAccessor reads a [Chain.AccessorTextAt]. It returns the digits before the dot, and the link if there is one.
+// ParseAccessor reads a [Chain.AccessorText] in either form. It returns the digits before the dot, and the link if there is one.
 // The error is KindInvalid.
 func ParseAccessor(text string) (short string, link *Link, _ error) {
 	malformed := dsv.Invalid("accessor", "is not the accessor of a login or a child token: give all of it, as it was shown")

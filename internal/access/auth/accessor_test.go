@@ -8,10 +8,10 @@ import (
 func TestCheckDigitsFindTypos(t *testing.T) {
 	for n := range 100 {
 		chain := NewChain(Chain{Static: fmt.Sprintf("%016x", n)})
-		if checked, err := CheckAccessor(chain.AccessorTextAt(CheckedAccessorLevel - 1)); checked || err != nil {
-			t.Fatalf("an accessor of release 0.4 is checked: %t, %v", checked, err)
+		if checked, err := CheckAccessor(chain.AccessorText()); checked || err != nil {
+			t.Fatalf("an accessor without check digits is checked: %t, %v", checked, err)
 		}
-		right := chain.AccessorTextAt(CheckedAccessorLevel)
+		right := chain.CheckedAccessorText()
 		if checked, err := CheckAccessor(right); !checked || err != nil || !IsAccessor(right) {
 			t.Fatalf("%s is checked: %t, %v", right, checked, err)
 		}

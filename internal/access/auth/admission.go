@@ -118,8 +118,8 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	return t, hasRole && givesRole && t.Issuer != nil && t.Issuer.Revision == p.IssuerRevision
 }
 
-// CheckCombinable returns an error if one pass cannot combine the bindings at the given format level.
-func (t Terms) CheckCombinable(level uint32) error {
+// CheckCombinable returns an error if one pass cannot combine the bindings.
+func (t Terms) CheckCombinable() error {
 	first := t.Bindings[0]
 	switch {
 	case len(t.Bindings) == 1:
@@ -132,8 +132,6 @@ func (t Terms) CheckCombinable(level uint32) error {
 		return errors.New("one of them belongs to a prefix")
 	case len(t.Bindings) > MaxBindings:
 		return fmt.Errorf("%d is the most", MaxBindings)
-	case level < SeveralRolesLevel:
-		return errors.New("that needs format level 6 (dsvctl log upgrade)")
 	}
 	return nil
 }

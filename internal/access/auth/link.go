@@ -9,9 +9,6 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// ChildrenLevel is the format level from which a child can have fewer rights or a label, and its parent can revoke it.
-const ChildrenLevel = 6
-
 // narrowBit is set in a link's encoded expiry if a Narrowing follows. Nodes of earlier releases read such an expiry as
 // negative, and so refuse the token.
 const narrowBit = 1 << 63
@@ -129,19 +126,6 @@ func (c *Chain) Label() string {
 		return ""
 	}
 	return c.last().Label
-}
-
-// Level returns the lowest format level at which all nodes can read the chain's pass, leases and links.
-func (c *Chain) Level() uint32 {
-	switch {
-	case c.Pass != nil && c.Pass.Replica != "":
-		return ReplicaLevel
-	case c.HasLease():
-		return RenewalLevel
-	case slices.ContainsFunc(c.Links, func(l Link) bool { return !l.Narrowing.IsZero() || l.Label != "" }):
-		return ChildrenLevel
-	}
-	return PolicyLevel
 }
 
 func (l Link) accessor(parent Accessor) Accessor {

@@ -47,9 +47,6 @@ func TestAReplicaChangesNoCaller(t *testing.T) {
 	if err != nil || parsed.Replica != "web-0" || len(parsed.Admissions()) != 1 || parsed.CallerID() != plain.CallerID() {
 		t.Fatalf("got %+v, %v", parsed, err)
 	}
-	if level := NewChain(Chain{Pass: parsed}).Level(); level != ReplicaLevel {
-		t.Errorf("its level is %d", level)
-	}
 
 	full := plain
 	for digit := range MaxBindings - 1 {

@@ -12,17 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// absenceExplainer explains to one caller what became of the secrets that once had a name. It explains nothing below
-// meta.GoneLevel, because an end-to-end client needs equal responses from all nodes, including those of an earlier
-// release.
+// absenceExplainer explains to one caller what became of the secrets that once had a name.
 type absenceExplainer struct {
 	db         *replica.Database
 	partitions *replica.Partitions
 	session    *Session
-}
-
-func (w absenceExplainer) enabled(ns dsv.Namespace) bool {
-	return w.partitions.ConfigOf(w.partitions.PartitionOf(ns)).Level >= meta.GoneLevel
 }
 
 // visibleName returns a name as text, or "" if the caller may not know of it.
@@ -37,9 +31,6 @@ func (w absenceExplainer) visibleName(path dsv.Path) string {
 // explain adds to notFound the reason why a name had no value at a time, or has none now if at is zero. The reason is
 // only an aid, so notFound is returned unchanged if the reason cannot be read.
 func (w absenceExplainer) explain(tx store.Txn, notFound error, path dsv.Path, at time.Time) error {
-	if !w.enabled(path.NS) {
-		return notFound
-	}
 	tracker := meta.NewTracker(w.partitions.Count())
 	var absence meta.Absence
 	var err error
@@ -73,7 +64,7 @@ func (w absenceExplainer) explainRejection(write *request.Write, err error) erro
 // movesFrom returns the current names of the secrets that have moved away from the listed names.
 func (w absenceExplainer) movesFrom(tx store.Txn, ns dsv.Namespace, names []meta.Listed) (moves []dsv.Move, _ error) {
 	for _, name := range names {
-		if !name.Moved || !w.enabled(ns) {
+		if !name.Moved {
 			continue
 		}
 		tracker := meta.NewTracker(w.partitions.Count())

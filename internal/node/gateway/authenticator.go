@@ -94,7 +94,7 @@ func (au *Authenticator) sessionOf(ctx context.Context, token dsv.Secret) (*Sess
 	if !cached {
 		au.cacheSigner(sum, signer)
 	}
-	return &Session{Caller: caller, Signer: signer, Protected: au.partitions.Protected(), level: au.partitions.Config().Level, db: au.db, partitions: au.partitions}, nil
+	return &Session{Caller: caller, Signer: signer, Protected: au.partitions.Protected(), db: au.db, partitions: au.partitions}, nil
 }
 
 // callerOf authenticates a token chain, or the signer's static token if chain is nil.

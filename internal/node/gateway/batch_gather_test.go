@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -45,24 +44,22 @@ func storeForBatch(t *testing.T, c *core.Cluster, small int) (read func(dsv.Cons
 	}
 }
 
-func TestABatchSharesMessagesFromItsLevel(t *testing.T) {
-	for level, want := range map[uint32]int32{meta.BatchFetchLevel - 1: 0, meta.BatchFetchLevel: 4} {
-		bubble(t, core.Options{Level: level}, func(t *testing.T, c *core.Cluster) {
-			read := storeForBatch(t, c, peer.MaxBatch+2)
-			var messages atomic.Int32
-			for _, n := range c.Nodes {
-				n.OnRequest.Set(func(kind byte, _ []byte) {
-					if kind == kindFetchBatch {
-						messages.Add(1)
-					}
-				})
-			}
-			c.Must(read(dsv.Strict))
-			if got := messages.Load(); got != want {
-				t.Errorf("level %d: %d messages with a batch, want %d", level, got, want)
-			}
-		})
-	}
+func TestABatchSharesMessages(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		read := storeForBatch(t, c, peer.MaxBatch+2)
+		var messages atomic.Int32
+		for _, n := range c.Nodes {
+			n.OnRequest.Set(func(kind byte, _ []byte) {
+				if kind == kindFetchBatch {
+					messages.Add(1)
+				}
+			})
+		}
+		c.Must(read(dsv.Strict))
+		if got := messages.Load(); got != 4 {
+			t.Errorf("%d messages with a batch, want 4", got)
+		}
+	})
 }
 
 func TestABatchWithFaultyHolders(t *testing.T) {

@@ -138,7 +138,7 @@ func (b *snapshotRead) fetch(ctx context.Context, snapshot result) ([]ReadResult
 			wanted = append(wanted, wantedValue{version: &b.versions[i], dst: &out[i].Value, reading: reading, index: i + 1})
 		}
 	}
-	if err := sec.readValues(ctx, b.session, snapshot.position.Partition, wanted, snapshot.states); err != nil {
+	if err := sec.readValues(ctx, b.session, wanted, snapshot.states); err != nil {
 		request.Wipe(out)
 		return nil, err
 	}
@@ -191,15 +191,12 @@ func (w wantedValue) batchError(err error) error {
 
 // readValues fills in values of one namespace. It reads the small ones in batches, and each other one by itself.
 // answered has the ranks of the holders that have just answered.
-func (sec *Secrets) readValues(
-	ctx context.Context, s *Session, p dsv.Partition, wanted []wantedValue, answered map[int]state.ShardState,
-) error {
+func (sec *Secrets) readValues(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentGets)
-	canBatch := len(wanted) > 1 && sec.partitions.ConfigOf(p).Level >= meta.BatchFetchLevel
 	var small []wantedValue
 	for _, w := range wanted {
-		if canBatch && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {
+		if len(wanted) > 1 && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {
 			small = append(small, w)
 		} else {
 			group.Go(func() error { return sec.readSingle(ctx, s, w) })

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -19,13 +18,6 @@ func beginWithBLAKE3(c *core.Cluster) *core.ManualTxn {
 	h := c.Begin("app", create("K", largeValue))
 	h.Alter(0, func(_ int, encoded []byte) { encoded[0] = byte(shard.BLAKE3) })
 	return h
-}
-
-func TestBLAKE3NeedsItsLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.BLAKE3Level - 1}, func(t *testing.T, c *core.Cluster) {
-		kind(t, "a stage", beginWithBLAKE3(c).TryPrepareAt(1), dsv.KindInvalid)
-		put(t, c.Nodes[0], "K", largeValue)
-	})
 }
 
 func TestBLAKE3ShardsAreReadAndRepaired(t *testing.T) {

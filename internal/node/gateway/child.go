@@ -8,13 +8,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/request"
-)
-
-var (
-	errChildrenLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
-		"a child with fewer rights, and a revocation by accessor, need format level 6: upgrade all nodes, then run dsvctl log upgrade")
-	errPeriodLevel = dsv.Invalid("period", "needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
 )
 
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its expiry is fixed.
@@ -25,9 +20,9 @@ func (lg *Logins) CreateChild(ctx context.Context, s *Session, q dsv.ChildReques
 
 // ChildSpec is a [dsv.ChildRequest] with what only Vault's API can ask for.
 type ChildSpec struct {
-	Lifetime     auth.Lifetime // From level 6 on, a maximum or a period makes the child renewable.
+	Lifetime     auth.Lifetime // A maximum or a period makes the child renewable.
 	Roles, Verbs []string
-	Label        string // as in an auth.Link; it is dropped below level 6
+	Label        string // as in an auth.Link
 }
 
 // CreateChildFromSpec is CreateChild for a ChildSpec.
@@ -40,29 +35,21 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	if err := lg.checkLoginLevel(); err != nil {
+	if err := format.Level(lg.partitions.Config().Level).CheckWritable(); err != nil {
 		return dsv.Login{}, err
 	}
 	if err := lg.freshness.CheckIsolation(); err != nil {
 		return dsv.Login{}, err
 	}
-	if !narrowing.IsZero() && lg.partitions.Config().Level < auth.ChildrenLevel {
-		return dsv.Login{}, errChildrenLevel
-	}
-	link, err := lg.childExpiry(s, q.Lifetime)
-	if err != nil {
-		return dsv.Login{}, err
-	}
+	link := childExpiry(s, q.Lifetime)
 	link.Narrowing = narrowing
-	if lg.partitions.Config().Level >= auth.ChildrenLevel {
-		link.Label = auth.CleanLabel(q.Label)
-		link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
-	}
+	link.Label = auth.CleanLabel(q.Label)
+	link.Label = link.Label[:min(len(link.Label), auth.MaxLabel)]
 	token, chain, err := lg.loginService.Child(s.Signer, link)
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	child := s.bearerOf(s.Caller.Narrowed(narrowing), s.Signer, chain)
+	child := bearerOf(s.Caller.Narrowed(narrowing), s.Signer, chain)
 	child.Caller.ExpiresMicros = link.ExpiresMicros
 	l := child.Describe()
 	l.Token = token
@@ -71,22 +58,18 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 
 // childExpiry returns a link with the initial expiry and the lease of a new child. A fixed expiry is no later than the
 // parent's current expiry, and a hard expiry is no later than the parent's hard expiry.
-func (lg *Logins) childExpiry(s *Session, lifetime auth.Lifetime) (link auth.Link, _ error) {
+func childExpiry(s *Session, lifetime auth.Lifetime) (link auth.Link) {
 	lifetime.TTL = min(cmp.Or(lifetime.TTL, auth.DefaultTTL), auth.MaxTTL)
 	parentExpiry := s.Caller.ExpiresMicros
-	canRenew := lg.partitions.Config().Level >= auth.RenewalLevel
-	switch {
-	case lifetime.Periodic && !canRenew:
-		return link, errPeriodLevel
-	case lifetime.Periodic, lifetime.Max != 0 && canRenew:
-		if parent := s.Signer.Chain; parent != nil {
-			parentExpiry = parent.HardExpiresMicros()
-		}
-		link.ExpiresMicros, link.Lease = lifetime.ForChild(time.Now(), parentExpiry)
-	default:
+	if !lifetime.Periodic && lifetime.Max == 0 {
 		link.ExpiresMicros = request.ChildExpiry(lifetime.TTL, parentExpiry)
+		return link
 	}
-	return link, nil
+	if parent := s.Signer.Chain; parent != nil {
+		parentExpiry = parent.HardExpiresMicros()
+	}
+	link.ExpiresMicros, link.Lease = lifetime.ForChild(time.Now(), parentExpiry)
+	return link
 }
 
 // LookupToken describes a valid token. Any token can be named by its text. An accessor works only for the session's own
@@ -102,7 +85,7 @@ func (lg *Logins) LookupToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	if dsv.KindOf(err) == dsv.KindUnauthenticated {
 		return Bearer{}, request.ErrNoToken
 	}
-	return s.bearerOf(caller, signer, chain), err
+	return bearerOf(caller, signer, chain), err
 }
 
 // RevokeToken revokes a pass or a child that LookupToken finds, and all its children. It also succeeds for a token that
@@ -113,9 +96,6 @@ func (lg *Logins) RevokeToken(ctx context.Context, s *Session, ref dsv.TokenRef)
 	signer, chain, err := lg.resolveTokenRef(s, ref)
 	if err != nil {
 		return err
-	}
-	if chain != signer.Chain && lg.partitions.Config().Level < auth.ChildrenLevel {
-		return errChildrenLevel
 	}
 	_, err = lg.callerOfRef(ctx, ref, signer, chain)
 	switch {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -50,18 +49,6 @@ func TestADueDateBelongsToItsValue(t *testing.T) {
 			t.Fatalf("%+v", w)
 		}
 		listed()
-	})
-}
-
-func TestADueDateNeedsItsLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.DueLevel - 1}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[0]
-		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, TTLSeconds: 60}, "")
-		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, Due: dsv.TimeOf(1)}, dsv.CodeInvalid)
-		do(t, n, n.Session(), setDue(dsv.Time{}), dsv.CodeInvalid)
-		if w := put(t, n, "K", "new"); w.Replaced != (dsv.Replaced{}) {
-			t.Fatalf("older nodes keep another outcome than %+v", w)
-		}
 	})
 }
 

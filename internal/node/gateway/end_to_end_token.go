@@ -17,7 +17,7 @@ func (h Holder) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err
 	if terms.Narrowing, err = h.session.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
 	}
-	terms.Login = h.session.bearerOf(h.session.Caller.Narrowed(terms.Narrowing), h.session.Signer, h.session.Signer.Chain).Describe()
+	terms.Login = bearerOf(h.session.Caller.Narrowed(terms.Narrowing), h.session.Signer, h.session.Signer.Chain).Describe()
 	terms.Login.TTL = 0 // It depends on this node's clock.
 	terms.Restore, err = replica.Read(h.server.db, control.LastRestore)
 	return terms, err

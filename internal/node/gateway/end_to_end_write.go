@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/peer"
@@ -100,6 +101,9 @@ func (h Holder) newWrite(key e2e.Key) (*request.Write, error) {
 // probeLog returns nil if this node may append to a partition, and the log has just answered.
 func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 	if err := h.server.health.CanWrite(p); err != nil {
+		return err
+	}
+	if err := format.Level(h.server.partitions.ConfigOf(p).Level).CheckWritable(); err != nil {
 		return err
 	}
 	if err := h.server.appender.CatchUpForWrite(ctx, p); err != nil || h.server.log.Healthy() {

@@ -67,7 +67,7 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 // PlainForm is the plain value that can stand for an entry.
 type PlainForm struct {
 	Value dsv.Secret // zero if there is none
-	IfNew bool       // a secret without a version gets it too. That needs meta.IfUnchangedAnyLevel
+	IfNew bool       // a secret without a version gets it too
 }
 
 // WriteEntry is Write for an entry, which op has as a JSON object. If the secret is plain, it writes the plain form
@@ -83,16 +83,9 @@ func (sec *Secrets) WriteEntry(
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 
-	// This node may be behind, and so be wrong about whether the secret is plain. If the format level allows it, the
-	// log checks that assumption. Otherwise this node has to catch up first.
+	// This node may be behind, and so be wrong about whether the secret is plain. The log checks that assumption.
 	p := sec.partitions.PartitionOf(ns)
 	hasPlain := plain.Value.Reveal() != nil
-	checked := hasPlain && sec.partitions.ConfigOf(p).Level >= meta.IfPlainLevel
-	if hasPlain && !checked {
-		if _, err := sec.waitFresh(ctx, p, dsv.Index, nil); err != nil {
-			return dsv.Written{}, false, err
-		}
-	}
 	form, offset, err := sec.formOf(path)
 	if err != nil {
 		return dsv.Written{}, false, err
@@ -110,7 +103,7 @@ func (sec *Secrets) WriteEntry(
 			try.IfUnchangedSince = dsv.Position{Partition: p, Offset: offset}.String()
 		}
 		req := sec.newRequest(s, ns, []dsv.Op{try}, m)
-		if checked {
+		if hasPlain {
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(form.isPlain)
 		}
@@ -118,7 +111,7 @@ func (sec *Secrets) WriteEntry(
 		if refusal == nil {
 			return written[0], form.isPlain, nil
 		}
-		if !checked || dsv.CodeOf(refusal) != dsv.CodeVersionMismatch {
+		if !hasPlain || dsv.CodeOf(refusal) != dsv.CodeVersionMismatch {
 			return dsv.Written{}, false, refusal
 		}
 		assumed := form

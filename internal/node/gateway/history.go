@@ -39,30 +39,27 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 		Position:  pos,
 	}
 	now := time.Now().UnixMicro()
-	conf := sec.partitions.ConfigOf(pos.Partition)
 	for i, v := range versions {
 		out.Versions[i] = describeVersion(v.At(now))
 		out.Versions[i].Stolen = sec.isExposed(v.CompromisedShards)
-		out.Versions[i].Exposure = exposureOf(v, conf)
-		// Below that level some members may not report it, and an end-to-end client needs equal answers.
-		out.Versions[i].WasStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(v.CompromisedBeforeDestroy)
+		out.Versions[i].Exposure = exposureOf(v, sec.member.Quorum.K)
+		out.Versions[i].WasStolen = sec.isExposed(v.CompromisedBeforeDestroy)
 		collectAuthors(out.Authors, out.Versions[i])
 	}
 	purged, err := replica.Read(sec.db, func(tx store.Txn) (int, error) { return meta.CompromisedBeforePurge(tx, pos.Partition, path) })
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
-	out.PurgedStolen = conf.Level >= meta.ExposureLevel && sec.isExposed(purged)
+	out.PurgedStolen = sec.isExposed(purged)
 	return out, sec.resolveAuthorNames(sec.partitions.PartitionOf(path.NS), out.Authors)
 }
 
-// exposureOf rates a version by how many of its shards are compromised. It returns "" below meta.ExposureLevel, where
-// an import could not carry the exposure along.
-func exposureOf(v meta.Version, conf *meta.Config) dsv.Exposure {
+// exposureOf rates a version by how many of its shards are compromised.
+func exposureOf(v meta.Version, k int) dsv.Exposure {
 	switch {
-	case conf.Level < meta.ExposureLevel, v.CompromisedShards < conf.Q.K-1:
+	case v.CompromisedShards < k-1:
 		return ""
-	case v.CompromisedShards < conf.Q.K:
+	case v.CompromisedShards < k:
 		return dsv.ExposureNear
 	}
 	return dsv.ExposureRead

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -23,17 +22,5 @@ func TestHoldersKeepALockThatTheGatewayHasNotSeen(t *testing.T) {
 				t.Errorf("got %v, want the code %q", err, want)
 			}
 		}
-	})
-}
-
-func TestLocksAndConditionsOfPutsNeedTheirLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.LockLevel - 1}, func(t *testing.T, c *core.Cluster) {
-		n, p := c.Nodes[0], path("K")
-		since := put(t, n, "K", "v").Position.String()
-		_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), p.NS, dsv.LimitsChange{NoDestroy: new(true)}, gateway.Meta{})
-		kind(t, "a lock", err, dsv.KindInvalid)
-		op := dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v")), IfUnchangedSince: since}
-		_, err = n.Gateway.Secrets.Write(ctx, n.Session(), p.NS, op, gateway.Meta{})
-		kind(t, "a conditional put", err, dsv.KindInvalid)
 	})
 }

@@ -8,14 +8,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/replica"
 )
 
 var (
-	errLoginLevel = dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
-		"logins and child tokens need format level 4: upgrade all nodes, then run dsvctl log upgrade")
 	errAppRole = dsv.LoginRefused(dsv.Fault{
 		Code:   dsv.ReasonCredentials,
 		Detail: "role_id and secret_id are not the two halves of a valid token dsv.ROLE_ID.SECRET_ID",
@@ -53,7 +52,7 @@ func newLogins(cfg Config, authn *Authenticator) *Logins {
 // result still names issuer, binding and caller, as far as they are known.
 func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
 	defer func() { auditLogin(ctx, "jwt", l, err) }()
-	if err := cmp.Or(lg.health.CanAuthenticate(), lg.checkLoginLevel()); err != nil {
+	if err := cmp.Or(lg.health.CanAuthenticate(), format.Level(lg.partitions.Config().Level).CheckWritable()); err != nil {
 		return dsv.Login{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)
@@ -93,13 +92,6 @@ func (lg *Logins) RevokeSelf(ctx context.Context, s *Session) error {
 	return lg.loginService.Revoke(ctx, s.Signer, s.Signer.Chain)
 }
 
-func (lg *Logins) checkLoginLevel() error {
-	if lg.partitions.Config().Level < auth.PolicyLevel {
-		return errLoginLevel
-	}
-	return nil
-}
-
 // Describe returns the session's token without its text.
 func (s *Session) Describe() dsv.Login { return s.Bearer().Describe() }
 
@@ -111,7 +103,7 @@ func (s *Session) Identity() dsv.Identity {
 }
 
 // Bearer returns the bearer of the session's token.
-func (s *Session) Bearer() Bearer { return s.bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
+func (s *Session) Bearer() Bearer { return bearerOf(s.Caller, s.Signer, s.Signer.Chain) }
 
 // Bearer is the caller of one token. Unlike a [Session], it cannot act for that caller.
 type Bearer struct {
@@ -121,14 +113,14 @@ type Bearer struct {
 }
 
 // bearerOf returns the bearer of a token chain, or of the signer's static token if chain is nil.
-func (s *Session) bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
+func bearerOf(caller *auth.Caller, signer *auth.Signer, chain *auth.Chain) Bearer {
 	if chain == nil {
 		return Bearer{caller, signer.ID, nil}
 	}
 	if caller.EndToEnd {
 		return Bearer{caller, chain.AccessorText(), chain}
 	}
-	return Bearer{caller, chain.AccessorTextAt(s.level), chain}
+	return Bearer{caller, chain.CheckedAccessorText(), chain}
 }
 
 // Identity returns the caller with its rights and the token's accessor.

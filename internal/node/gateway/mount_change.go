@@ -18,9 +18,6 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
-// ErrMountLevel refuses to record a mount that older nodes would not understand. It is never wrapped.
-var ErrMountLevel = dsv.Invalid("mount", "needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
-
 var errPlainValuesLevel = dsv.Invalid("plain_values", "needs format level 8: upgrade all nodes, then run dsvctl log upgrade")
 
 // ErrNoMount says that no enabled mount has a path.
@@ -136,9 +133,6 @@ func (t *MountTable) setMount(
 ) (dsv.Mount, error) {
 	if err := s.Authorize(OnMount(path)); err != nil {
 		return dsv.Mount{}, err
-	}
-	if !t.hasMountLevel(path) {
-		return dsv.Mount{}, ErrMountLevel
 	}
 	for ctx.Err() == nil {
 		old, err := t.readMount(ctx, s, path, meta.LookupMount)

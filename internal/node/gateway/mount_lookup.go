@@ -66,8 +66,6 @@ func (t *MountTable) mountLevel(ns dsv.Namespace) uint32 {
 	return t.partitions.ConfigOf(t.mountPartition(ns)).Level
 }
 
-func (t *MountTable) hasMountLevel(ns dsv.Namespace) bool { return t.mountLevel(ns) >= meta.MountLevel }
-
 // AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
 // It authorizes nobody, and asks no other node.
 func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
@@ -102,7 +100,7 @@ type mountLookup func(store.Txn, dsv.Partition, dsv.Namespace) (*metapb.Mount, e
 // readMount makes a lookup in a state that the holders have confirmed.
 func (t *MountTable) readMount(ctx context.Context, s *Session, ns dsv.Namespace, find mountLookup) (row *metapb.Mount, err error) {
 	home := meta.MountHome(ns)
-	if err := s.Authorize(BesideMount(ns)); err != nil || !t.hasMountLevel(ns) {
+	if err := s.Authorize(BesideMount(ns)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := t.rows.withTimeout(ctx)

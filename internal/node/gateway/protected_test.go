@@ -188,15 +188,3 @@ func TestAGatewayRefusesAnEndToEndTokenInAnySpelling(t *testing.T) {
 		}
 	})
 }
-
-func TestProtectionHasNoEffectBelowItsLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.ProtectedLevel - 1}, func(t *testing.T, c *core.Cluster) {
-		_, id := c.GrantEndToEnd("pay", auth.Read, "")
-		c.Protect("app")
-		time.Sleep(time.Second)
-		put(t, c.Nodes[0], "K", "v")
-		if c.Nodes[0].Rep.Partitions.Tokens().Has(id) {
-			t.Error("the token counts")
-		}
-	})
-}

@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
-	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/state"
@@ -133,9 +132,6 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	}
 	if err != nil {
 		return result{}, err
-	}
-	if q.path.Extended() && sec.partitions.ConfigOf(p).Level < meta.OptionsLevel { // Older holders cannot parse the name.
-		return result{}, request.ErrLevel
 	}
 	if _, err := sec.authn.reauthorize(ctx, q.session, q.access()); err != nil { // The request may have waited for an offset.
 		return result{}, err

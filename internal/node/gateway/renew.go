@@ -28,7 +28,7 @@ func (lg *Logins) RenewToken(ctx context.Context, s *Session, text dsv.Secret, i
 	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "renew " + chain.Accessor().String() + " of " + chain.CallerID()})
 	renewed := *own.Caller
 	renewed.ExpiresMicros, err = lg.loginService.Renew(ctx, own.Signer, increment)
-	return s.bearerOf(&renewed, own.Signer, chain), err
+	return bearerOf(&renewed, own.Signer, chain), err
 }
 
 // sessionOf returns the session of the token in text, or s if text is empty.

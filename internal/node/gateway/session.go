@@ -25,8 +25,6 @@ type Session struct {
 	// It may be nil.
 	ChargeMemory func(bytes int) error
 
-	level uint32 // of the cluster, which decides the form of accessors
-
 	// These serve to look up which names of a search may go into the audit log; see knownPrefix.
 	db         *replica.Database
 	partitions *replica.Partitions

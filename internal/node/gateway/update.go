@@ -139,7 +139,7 @@ func (u *update) observeChanged(ctx context.Context, indexes []int, found []requ
 	}
 	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
 	defer cancel()
-	_ = sec.readValues(ctx, u.session, p, wanted, nil) // A value that is missing gets a read of its own, which reports why.
+	_ = sec.readValues(ctx, u.session, wanted, nil) // A value that is missing gets a read of its own, which reports why.
 	for _, w := range wanted {
 		if i := w.index - 1; w.dst.Reveal() == nil || w.dst.Equal(u.req.Ops[i].Value) {
 			rest = append(rest, i)

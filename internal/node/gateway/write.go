@@ -57,15 +57,9 @@ func (sec *Secrets) Batch(
 	return out, request.WithOp(err, "batch", ns.String())
 }
 
-// newRequest returns the transaction for ops. It drops the preconditions and the dates of certificates if the
-// cluster's format level has none yet.
-// The proof names no verbs, because a holder derives them from the operations.
+// newRequest returns the transaction for ops. The proof names no verbs, because a holder derives them from the
+// operations.
 func (sec *Secrets) newRequest(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) *txn.Request {
-	level := sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level
-	if level < meta.ChecksLevel {
-		m.Preconditions = nil
-	}
-	m.Undated = level < meta.DueLevel
 	return &txn.Request{Write: request.NewWrite(s.author(), ns, ops, m), Proof: s.proof(0), InFlight: new(sync.WaitGroup)}
 }
 

@@ -79,7 +79,7 @@ func (s *Service) admit(policy *auth.Policy, a applicant) (admitted, error) {
 	if len(candidates) == 0 && len(unnamed) == 0 {
 		return admitted{{issuer: issuers[signer]}}, errNoBinding(issuers[signer], bindingName)
 	}
-	chosen, err := choose(candidates, unnamed, t, level)
+	chosen, err := choose(candidates, unnamed, t)
 	if err != nil {
 		return chosen, err
 	}
@@ -149,12 +149,12 @@ func errNoBinding(issuer *auth.Issuer, name string) error {
 
 // choose returns the candidates without faults. If there are none, the error has the faults of the closest candidates.
 // unnamed are the bindings that would admit the JWT if the login named them.
-func choose(candidates, unnamed []candidate, t *jwt.Token, level uint32) (admitted, error) {
+func choose(candidates, unnamed []candidate, t *jwt.Token) (admitted, error) {
 	admitting := admitted(lists.FilterMap(candidates, func(c candidate) (candidate, bool) { return c, len(c.faults) == 0 }))
 	if len(admitting) > 0 {
 		paths := lists.Map(admitting, func(c candidate) string { return c.binding.Path() })
 		slices.SortFunc(admitting, func(a, b candidate) int { return cmp.Compare(a.binding.ID, b.binding.ID) })
-		if err := admitting.terms().CheckCombinable(level); err != nil {
+		if err := admitting.terms().CheckCombinable(); err != nil {
 			return admitting[:1], refusal(dsv.ReasonAmbiguous, "%d bindings admit the JWT, and cannot be combined: %v. Name one of them: %.1000s",
 				len(paths), err, strings.Join(paths, ", "))
 		}

@@ -63,7 +63,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 	if !ok {
 		return terms, errTermsChanged
 	}
-	if err := terms.CheckCombinable(s.partitions.Config().Level); err != nil {
+	if err := terms.CheckCombinable(); err != nil {
 		return terms, refusal(dsv.ReasonAmbiguous, "the bindings of the login token cannot be combined: %v", err)
 	}
 	return terms, nil

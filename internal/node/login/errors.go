@@ -18,7 +18,7 @@ var (
 
 	// errLevelTooLow refuses a token that needs a higher format level than the cluster has. The previous release could
 	// not read such a token's notes from the store after a rollback.
-	errLevelTooLow = unavailable("this kind of token needs format level 6, which is not enabled as far as this node has read the log")
+	errLevelTooLow = unavailable("this kind of token needs format level 8, which is not enabled as far as this node has read the log")
 
 	errBusy = &dsv.Error{
 		Kind:       dsv.KindTooMany,

@@ -62,7 +62,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 	chain := auth.NewChain(auth.Chain{Pass: pass, Endorsements: endorsements})
 	l := describePass(settings, bindings.terms(), pass, t)
 	l.Token = chain.Text(fresh.Secret, s.member.Quorum.K)
-	l.Accessor = chain.AccessorTextAt(s.partitions.Config().Level)
+	l.Accessor = chain.CheckedAccessorText()
 	l.Expires, l.TTL = ExpiryAndTTL(pass.ExpiresMicros)
 	return l, nil
 }

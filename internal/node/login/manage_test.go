@@ -3,13 +3,11 @@ package login_test
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -84,29 +82,5 @@ func TestAPrefixAdminLeavesOtherLoginsAlone(t *testing.T) {
 		w.Must(w.put(w.Admin, auth.Deletion(auth.BindingType, binding.Id)))
 		w.wantRefused(team.Token, dsv.KindUnauthenticated)
 		w.works(other.Token)
-	})
-}
-
-// Nodes of the release before would decide these otherwise.
-func TestPrefixAdminsAndNarrowChildrenNeedTheirLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{Cluster: core.New(t, core.Options{Level: auth.ManageLevel - 1}), t: t}
-		node := w.Nodes[0]
-		child := w.child(w.Token, 0)
-		_, narrowErr := node.Gateway.Logins.CreateChild(t.Context(), node.As(w.Token), dsv.ChildRequest{Verbs: []string{"read"}})
-		_, appointErr := node.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(w.Signed(crypt.Must(prefixAdmin(auth.NewToken()))).GetSetting()))
-		for what, err := range map[string]error{
-			"a prefix admin":           appointErr,
-			"a role of a prefix":       w.put(w.Admin, crypt.Must(teamRole("shop:read"))),
-			"a narrow child":           narrowErr,
-			"one that signs itself":    w.read(node, w.signedChild(w.Token, auth.Narrowing{Verbs: auth.Read})),
-			"a revocation by accessor": node.Gateway.Logins.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Accessor: child.Accessor}),
-		} {
-			if err == nil || !strings.Contains(err.Error(), "level 6") {
-				t.Errorf("%s: %v", what, err)
-			}
-		}
-		w.Must(node.Gateway.Logins.RevokeToken(t.Context(), node.As(w.Token), dsv.TokenRef{Token: child.Token}))
-		w.wantRefused(child.Token, dsv.KindUnauthenticated)
 	})
 }

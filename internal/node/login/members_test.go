@@ -143,22 +143,6 @@ func TestARemovedMemberNoLongerCounts(t *testing.T) {
 	})
 }
 
-func TestLoginsNeedTheirLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Level: auth.PolicyLevel - 1})
-		token, _ := c.Grant("reader", auth.Read, "")
-		time.Sleep(time.Second)
-		n := c.Nodes[0]
-		_, loginErr := n.Gateway.Logins.Login(t.Context(), dsv.LoginRequest{})
-		_, childErr := n.Gateway.Logins.CreateChild(t.Context(), n.As(token), dsv.ChildRequest{})
-		for _, err := range []error{loginErr, childErr} {
-			if err == nil || !strings.Contains(err.Error(), "dsvctl log upgrade") {
-				t.Errorf("got %v", err)
-			}
-		}
-	})
-}
-
 // The gateway has a genuine JWT here, and a proof for whatever it asks.
 func TestMembersCheckWhatTheGatewayAsks(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {

@@ -272,25 +272,6 @@ func TestLoginsSurviveOnlyABindingThatWidens(t *testing.T) {
 	})
 }
 
-func TestNothingLastsLongerBelowLevel6(t *testing.T) {
-	withWorldOptions(t, core.Options{Partitions: 2, Level: auth.RenewalLevel - 1}, func(t *testing.T, w *world) {
-		pass := w.login(0).Token
-		w.rebind(func(b *dsv.Binding) { b.MaxTTLSeconds = 3600 })
-		w.rebind(func(b *dsv.Binding) { b.Claims = map[string][]string{"nomad_namespace": {"shop"}} })
-		w.works(pass) // Both updates are void.
-		w.rebind(func(b *dsv.Binding) { b.TTLSeconds++ })
-		w.wantRefused(pass, dsv.KindUnauthenticated)
-
-		w.renew(w.childFor(w.Token, auth.Lifetime{TTL: step, Max: time.Hour}), time.Hour, step)
-		_, err := w.Nodes[0].Gateway.Logins.CreateChildFromSpec(t.Context(), w.Nodes[0].Session(), gateway.ChildSpec{Lifetime: periodic})
-		w.wantKind(err, dsv.KindInvalid)
-		expiry, lease := periodic.ForChild(time.Now(), 0)
-		chain, text, err := w.signer(w.Token).Child("", auth.Link{ExpiresMicros: expiry, Lease: lease})
-		w.Must(err)
-		w.wantKind(w.read(w.Nodes[0], chain.Text(text, 3)), dsv.KindUnavailable)
-	})
-}
-
 func TestANomadJobLogsIn(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		w.bind("ci", "nomad", map[string][]string{"nomad_namespace": {"shop"}, "nomad_job_id": {"web"}})

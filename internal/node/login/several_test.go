@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/protocol/wire"
-	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -223,33 +222,6 @@ func TestADomainHasNoLetterCase(t *testing.T) {
 		} {
 			_, err := w.tryAs(0, "ci", "mail", w.issuer.Sign(mailOf(address)))
 			w.wantReason(address, err, want)
-		}
-	})
-}
-
-func TestLevel5HasNoneOfIt(t *testing.T) {
-	withWorldOptions(t, core.Options{Partitions: 1, Level: auth.SeveralRolesLevel - 1}, func(t *testing.T, w *world) {
-		w.reader("wiki", "wiki")
-		filled := group("filled", "deploy")
-		filled.Variables = map[string]string{"team": "team"}
-		for _, s := range []*auth.Setting{
-			crypt.Must(auth.Issue(auth.NewToken(), auth.TokenRequest{Name: "t", Roles: []string{"deploy", "wiki"}})),
-			crypt.Must(auth.BindingSetting(group("two", "deploy", "wiki"))),
-			crypt.Must(auth.BindingSetting(filled)),
-			crypt.Must(auth.LogoutSetting(auth.LogoutTarget{Issuer: "ci", Name: "bea"}, 0)),
-		} {
-			if err := w.put(w.Admin, s); !strings.Contains(fmt.Sprint(err), "dsvctl log upgrade") {
-				t.Errorf("a new %s: %v", s.GetType(), err)
-			}
-		}
-		w.set(auth.BindingSetting(group("a", "deploy")))
-		w.set(auth.BindingSetting(group("b", "wiki")))
-		w.wantReason("two bindings", w.try(w.issuer.Sign(person("bea", "a", "b"))), dsv.ReasonAmbiguous)
-
-		w.set(auth.BindingSetting(mailBinding()))
-		_, err := w.tryAs(0, "ci", "mail", w.issuer.Sign(mailOf("a@KIOSK.example")))
-		if !strings.Contains(fmt.Sprint(err), "domain as case-sensitive") {
-			t.Errorf("a binding that was stored at level 5: %v", err)
 		}
 	})
 }

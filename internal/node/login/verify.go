@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/peer"
 )
 
@@ -153,7 +154,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if now >= chain.HardExpiresMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
 		return nil, errInvalidToken
 	}
-	if chain.Level() > max(s.partitions.Config().Level, auth.PolicyLevel) {
+	if chain.Pass != nil && chain.Pass.Replica != "" && !format.Level(s.partitions.Config().Level).Has(format.Replicas) {
 		return nil, errLevelTooLow
 	}
 	restore, err := s.lastRestore()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -109,18 +110,18 @@ func combine(c *core.Cluster, n *core.Node, h *core.ManualTxn, shards map[int][]
 func TestInfoIsNoLargerThanTheClusterNeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		longest := make([]byte, dsv.MaxNamespace+dsv.MaxName+52) // of the 64 changes that release 0.4 sends
 		for _, try := range []struct {
-			honest  bool
-			changes [][]byte
+			what     string
+			honest   bool
+			describe func(*wire.Info)
 		}{
-			{true, slices.Repeat([][]byte{longest}, 64)},
-			{false, slices.Repeat([][]byte{{}}, 1000)},
-			{false, [][]byte{make([]byte, 1<<20)}},
+			{"a warning", true, func(i *wire.Info) { i.Warning = strings.Repeat("w", 1024) }},
+			{"many partitions", false, func(i *wire.Info) { i.Partitions = slices.Repeat([]*wire.PartitionStatus{{}}, 1000) }},
+			{"a huge warning", false, func(i *wire.Info) { i.Warning = strings.Repeat("w", 1<<20) }},
 		} {
-			c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Changes = try.changes })
+			c.Nodes[1].Describe.Set(try.describe)
 			if _, err := c.Nodes[0].Peers.Info(t.Context(), "n2"); (err == nil) != try.honest {
-				t.Errorf("%d changes: %v", len(try.changes), err)
+				t.Errorf("%s: %v", try.what, err)
 			}
 		}
 	})

@@ -232,10 +232,8 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 
 // ErrOtherStore is a holder's answer to a proof that was not made for its store. The node that asks may lag behind
 // the log. Test for it with errors.Is.
-var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
-
-// otherStoreDetail must not change: older nodes send this text with the code not_ready, and recognize the cause by it.
-const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
+var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store",
+	"the caller's proof is not for this node's store: the node that asks may lag behind the log")
 
 // IsLagging reports whether a holder has refused a request because it, or the sender, is behind the log.
 func IsLagging(err error) bool {
@@ -282,9 +280,6 @@ func decodeError(p []byte) *dsv.Error {
 	}
 	if dsv.Code(m.Code) == dsv.CodeLocked { // A gateway reports only those locks to its caller that it knows of itself.
 		return dsv.E(dsv.KindUnavailable, dsv.CodeLocked, "the namespace is locked there")
-	}
-	if kind == ErrOtherStore.Kind && m.Detail == otherStoreDetail { // An older node has no code for this cause.
-		m.Code = string(ErrOtherStore.Code)
 	}
 	return &dsv.Error{
 		Kind: kind, Code: cmp.Or(forwardedCodes[kind], dsv.Code(m.Code)), Field: sanitize(m.Field), Detail: sanitize(m.Detail),

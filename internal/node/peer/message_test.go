@@ -157,14 +157,13 @@ func encodePrepareRequest(q replica.PrepareRequest, p *wire.Proof) []byte {
 	return wire.Marshal(&wire.PrepareRequest{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
 }
 
-// A gateway recognizes ErrOtherStore by its code, and by its text only if an older node has sent it.
+// A gateway recognizes ErrOtherStore by its code.
 func TestOtherStoreIsRecognized(t *testing.T) {
 	for _, c := range []struct {
 		sent error
 		want bool
 	}{
 		{dsv.E(ErrOtherStore.Kind, ErrOtherStore.Code, "in other words"), true},
-		{dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, otherStoreDetail), true},
 		{replica.ErrNotJoined, false},
 	} {
 		if got := errors.Is(decodeError(encodeError(c.sent)), ErrOtherStore); got != c.want {

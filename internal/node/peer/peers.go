@@ -146,16 +146,13 @@ func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	p.pool.Go(to, kindAbort, wire.Marshal(&wire.Abort{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // abandoned at once
 }
 
-// maxOldChanges is how many changes a node of release 0.4 or earlier adds to its Info.
-const maxOldChanges = 64
-
 // Info asks another member for the state of its replica.
 func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	resp, err := p.pool.Call(ctx, to, kindInfo, nil)
 	if err != nil {
 		return nil, err
 	}
-	info, elements := new(wire.Info), 2*p.local.Load().Partitions.Count()+1+maxOldChanges // each has less than 1 KiB
+	info, elements := new(wire.Info), 2*p.local.Load().Partitions.Count()+1 // each has less than 1 KiB
 	if len(resp) > maxSmallResponse+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // Pull asks a member for log records that it has applied. It also returns the stores that the member has proved on the
-// connection that carried the response. A node of release 0.4 or earlier refuses.
+// connection that carried the response.
 func (p *Peers) Pull(ctx context.Context, to dsv.NodeID, q *wire.Pull) (*wire.Pulled, []dsv.StoreID, error) {
 	conn, err := p.pool.mux(to)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 
 const (
 	// drainTimeout is how long a connection stays open after it was replaced. It is also how long it may wait to be
-	// replaced, since a node of release 0.5 ignores the request for that.
+	// replaced, since the other node may ignore the request for that.
 	drainTimeout = 20 * time.Second
 	// maxDraining is how many replaced connections to one node stay open.
 	maxDraining = 4

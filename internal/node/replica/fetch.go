@@ -60,7 +60,7 @@ type FetchResponse struct {
 	// Staged are the undecided transactions that would change the secret. If it has MaxStaged entries, there may be
 	// more.
 	Staged []dsv.TxID
-	// Effects describe the first transactions of Staged. A holder of an earlier release describes none.
+	// Effects describe the first transactions of Staged.
 	Effects []Effect
 	State   state.ShardState
 	Shard   []byte

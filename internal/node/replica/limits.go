@@ -30,8 +30,8 @@ func (s *Shards) InheritedLimits(ns dsv.Namespace) (*metapb.Limits, error) {
 //
 // It waits a moment for a change that this node has staged, or that only the gateway has applied. If a staged change
 // stays undecided, only a write that carries a limit on versions is refused.
-func (s *Shards) checkLimits(ctx context.Context, q PrepareRequest, level uint32) error {
-	if level < meta.OptionsLevel || !slices.ContainsFunc(q.Msg.GetOps(), meta.ObeysLimits) {
+func (s *Shards) checkLimits(ctx context.Context, q PrepareRequest) error {
+	if !slices.ContainsFunc(q.Msg.GetOps(), meta.ObeysLimits) {
 		return nil
 	}
 	carried := q.Msg.GetInherited()

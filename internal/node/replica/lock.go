@@ -27,9 +27,9 @@ func (s *Shards) CheckUnlocked(ns dsv.Namespace) error {
 
 // checkLock refuses a destroy or purge in a locked namespace. A staged change of limits may set or lift a lock, and may
 // be acknowledged already, so nothing is destroyed before that change is decided here.
-func (s *Shards) checkLock(ctx context.Context, q PrepareRequest, level uint32) error {
+func (s *Shards) checkLock(ctx context.Context, q PrepareRequest) error {
 	destroys := func(op *metapb.Op) bool { return meta.Destroys(op.GetKind()) }
-	if level < meta.LockLevel || !slices.ContainsFunc(q.Msg.GetOps(), destroys) {
+	if !slices.ContainsFunc(q.Msg.GetOps(), destroys) {
 		return nil
 	}
 	deadline := time.Now().Add(catchUpTimeout)

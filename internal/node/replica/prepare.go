@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -181,21 +182,24 @@ func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*c
 	if q.Msg.GetEpoch() != conf.Epoch {
 		return nil, ErrEpoch
 	}
+	if err := format.Level(conf.Level).CheckWritable(); err != nil {
+		return nil, err
+	}
 	if err := s.checkProtection(q, conf); err != nil {
 		return nil, err
 	}
-	if err := s.checkLock(ctx, q, conf.Level); err != nil {
+	if err := s.checkLock(ctx, q); err != nil {
 		return nil, err
 	}
 	if s.lacksVersion(q) {
 		return nil, ErrUnknownVersion
 	}
 	if !slices.ContainsFunc(passed, q.sharesLimitsCheck) {
-		if err := s.checkLimits(ctx, q, conf.Level); err != nil {
+		if err := s.checkLimits(ctx, q); err != nil {
 			return nil, err
 		}
 	}
-	staged, rows, err := s.stageRows(q, rank, conf.Level)
+	staged, rows, err := s.stageRows(q, rank)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +243,7 @@ func (s *Shards) lacksVersion(q PrepareRequest) bool {
 
 // stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
 // the transaction.
-func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
+func (s *Shards) stageRows(q PrepareRequest, rank int) (*state.Staged, []store.Row, error) {
 	ops := q.Msg.GetOps()
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
@@ -255,7 +259,7 @@ func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Sta
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
 		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
-		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= meta.OvertakenLevel {
+		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil {
 			return nil, nil, dsv.Invalid("known_version", "is missing")
 		}
 		staged.Ops = append(staged.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
@@ -269,9 +273,6 @@ func (s *Shards) stageRows(q PrepareRequest, rank int, level uint32) (*state.Sta
 		parsed, _ := shard.Parse(q.Shards[i])            // Check has parsed it too.
 		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
-		}
-		if parsed.Hash == shard.BLAKE3 && level < meta.BLAKE3Level { // After a rollback, nobody could read it.
-			return nil, nil, dsv.Invalid("shard", "has a BLAKE3 digest, which needs format level 6")
 		}
 		row := s.cipher.Seal(q.Path(i), set, rank, q.Shards[i])
 		staged.Bytes += uint32(len(row))

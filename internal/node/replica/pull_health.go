@@ -84,7 +84,7 @@ func (pl *puller) lostInKafka(p *partitionState) bool {
 }
 
 // Stalled reports whether a member says that it acknowledges no writes. One that pulls does acknowledge them. Such a
-// member sets Info.Stalled all the same, so that nodes of release 0.4 do not rely on it.
+// member sets Info.Stalled all the same, because nodes of release 0.6 would otherwise count it as a reader of Kafka.
 func Stalled(report *wire.Info) bool { return report.GetStalled() && !report.GetThroughPeers() }
 
 // Pulling reports whether a partition keeps up through the peers, while this node cannot read it from Kafka or

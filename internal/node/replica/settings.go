@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -139,9 +140,14 @@ func unknownSettingOutcome(cause error) error {
 // a repeated setting it returns an offset that includes the first one, which the tokens in memory may still lack.
 func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) {
 	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	if err == nil {
-		err = control.Validate(tx, conf, s, time.Now().UnixMicro())
+	if err != nil {
+		return -1, err
 	}
+	revokes := control.IsRevocation(s) || s.GetType() == auth.LogoutType
+	if err := format.Level(conf.Level).CheckWritable(); err != nil && !revokes {
+		return -1, err
+	}
+	err = control.Validate(tx, conf, s, time.Now().UnixMicro())
 	if err == nil || !mayBeRepeated(s, err) {
 		return -1, err
 	}

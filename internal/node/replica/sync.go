@@ -106,12 +106,10 @@ func statusesOf(members []dsv.NodeID, reports map[dsv.NodeID]*wire.Info, i int) 
 	return reported
 }
 
-// reportsKafka reports whether a member reads the partition of its ith status from Kafka. A node of release 0.4 tells
-// that only for all partitions together.
+// reportsKafka reports whether a member reads the partition of its ith status from Kafka.
 func reportsKafka(report *wire.Info, i int) bool {
 	statuses := report.GetPartitions()
-	readsAll := report.GetInSync() && !report.GetStalled()
-	return i < len(statuses) && (readsAll || statuses[i].GetReadsKafka())
+	return i < len(statuses) && statuses[i].GetReadsKafka()
 }
 
 func (s *SyncMonitor) followsLaterLog(report *wire.Info) bool {

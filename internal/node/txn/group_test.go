@@ -146,15 +146,6 @@ func TestGroupHasARecordForEachPartition(t *testing.T) {
 	})
 }
 
-func TestNoGroupBelowItsLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.GroupLevel - 1}, func(t *testing.T, c *core.Cluster) {
-		warm(t, c, 0)
-		writes := puts(c, 5)
-		together(c, writes)
-		wantRecords(t, 5, writes...)
-	})
-}
-
 func TestGroupWithSilentHolders(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		warm(t, c, 0)

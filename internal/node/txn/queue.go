@@ -71,7 +71,7 @@ type queue struct {
 func (a *attempt) groupable(conf *meta.Config) bool {
 	changing := slices.ContainsFunc(a.learners, func(learner dsv.NodeID) bool { return learner != "" })
 	small := a.shardBytes() <= maxLargeBytes && len(a.shards) <= meta.GroupOps(conf.Q.N)/4
-	return conf.Level >= meta.GroupLevel && !changing && small && a.prepare.Groupable(conf.Level)
+	return !changing && small && a.prepare.Groupable(conf.Level)
 }
 
 // shardBytes returns how many bytes of shards each holder gets.

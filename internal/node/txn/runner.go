@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -140,7 +141,7 @@ func (r *Runner) catchUp(ctx context.Context, ns dsv.Namespace, cause error) err
 }
 
 // Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
-// follow it, or too few holders can be reached. Run makes the same check.
+// follow it, its format level is too low, or too few holders can be reached. Run makes the same check.
 func (r *Runner) Admit(req *Request) error {
 	p, need := r.partitions.PartitionOf(req.NS), r.member.Quorum.W
 	holders, err := r.partitions.Holders(req.NS)
@@ -148,6 +149,9 @@ func (r *Runner) Admit(req *Request) error {
 		return err
 	}
 	if err := r.health.CanWrite(p); err != nil {
+		return err
+	}
+	if err := format.Level(r.partitions.ConfigOf(p).Level).CheckWritable(); err != nil {
 		return err
 	}
 	silent := lists.FilterMap(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
@@ -214,10 +218,8 @@ func (a *attempt) buildPrepare(conf *meta.Config) error {
 	if b, a.shards, err = a.req.Seal(conf, a.txid, a.r.member.Node, basis); err != nil {
 		return err
 	}
-	if a.prepare, err = a.r.shards.DecodePrepare(b); err != nil {
-		return err
-	}
-	return request.CheckLevel(a.prepare, conf.Level)
+	a.prepare, err = a.r.shards.DecodePrepare(b)
+	return err
 }
 
 // sendPrepare sends a node the PREPARE with the shards of a rank, and calls done with the reply, at most once. It does

@@ -4,9 +4,6 @@ package e2e
 // signature, so the route needs no caller.
 const PathSettings = "/v1/settings"
 
-// SettingsLevel is the format level from which all members serve PathSettings.
-const SettingsLevel = 7
-
 // NativeRoutes returns the patterns of the native API that an end-to-end connection serves with GET. None of them has a
 // value or a token, or makes a node ask another.
 func NativeRoutes() []string {

@@ -167,18 +167,6 @@ func CheckPositions(p dsv.Partition, ops ...dsv.Op) error {
 	return nil
 }
 
-// IfUnchanged calls write with op, adding the condition that its secret has not changed since a read. If the cluster's
-// format level is too low for that condition, it calls write again with op as it is.
-func IfUnchanged(op dsv.Op, since dsv.Position, write func(dsv.Op) error) error {
-	conditional := op
-	conditional.IfUnchangedSince = since.String()
-	err := write(conditional)
-	if e := dsv.AsError(err); e != nil && e.Field == errIfUnchangedAnyLevel.Field && e.Detail == errIfUnchangedAnyLevel.Detail {
-		return write(op)
-	}
-	return err
-}
-
 // CheckExpiries refuses to replace a version by one that has expired already.
 func (w *Write) CheckExpiries() error {
 	for _, op := range w.Ops {
@@ -203,7 +191,7 @@ func logKind(op dsv.Op) metapb.OpKind {
 // logOp converts a checked operation to its form in a transaction.
 func (a Author) logOp(ns dsv.Namespace, op dsv.Op, m Meta) Op {
 	isMirror := op.SyncMark != "" // It must have the dates of its source, or the next step would change them.
-	dueIsDefault := op.HasValue() && op.Due.IsZero() && !isMirror && !m.Undated
+	dueIsDefault := op.HasValue() && op.Due.IsZero() && !isMirror
 	if dueIsDefault {
 		op.Due = CertificateExpiry(op.Value)
 	}

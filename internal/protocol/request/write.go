@@ -28,9 +28,6 @@ type Meta struct {
 
 	// KeepSame leaves a current version with the same value as it is, even if a limit would renew its expiry.
 	KeepSame bool
-
-	// Undated leaves certificates without their due dates, for a cluster below meta.DueLevel.
-	Undated bool
 }
 
 // Precondition says which version of a secret is live. Version 0 says that none is.

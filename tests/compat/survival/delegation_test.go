@@ -38,7 +38,7 @@ var delegationLines = []line{
 	},
 	{
 		name:  "child tokens with fewer rights",
-		level: auth.ChildrenLevel,
+		level: 6,
 		write: func(c *cell) {
 			c.put("K", "one")
 			both := c.reads()
@@ -57,7 +57,7 @@ var delegationLines = []line{
 	},
 	{
 		name:  "revocations of children by their parent",
-		level: auth.ChildrenLevel,
+		level: 6,
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.tokens["parent"] = c.issue(c.reads()).Text()

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -133,25 +131,6 @@ func TestAListThatWaitsHasTheNewRights(t *testing.T) {
 		c.put(sibling)
 		if got := (<-listed).Names; len(got) != 1 || got[0].Key != "DB" {
 			t.Error(got)
-		}
-	})
-}
-
-// Nodes of an earlier release cannot read such a rule, so it has no effect on any node until the level is raised.
-func TestPatternsNeedTheirLevel(t *testing.T) {
-	bubble(t, core.Options{Level: auth.PatternLevel - 1}, func(t *testing.T, c cluster) {
-		for _, rule := range []string{"shop:DB=read", "shop/*=read", "shop except shop/prod=read", "apps/{a}=read"} {
-			s, err := auth.RoleSetting(dsv.Role{PolicyItem: dsv.PolicyItem{Name: "r"}, Rules: core.Rules("/=list", rule)})
-			c.Must(err)
-			record := c.Signed(s)
-			_, err = c.gateway.Gateway.Access.PutSetting(t.Context(), auth.ToAPISetting(s))
-			if dsv.KindOf(err) != dsv.KindInvalid || !strings.Contains(err.Error(), "rule 2, which needs format level 6") {
-				t.Errorf("%s: %v", rule, err)
-			}
-			c.gateway.Applied(commitlog.Control, c.Append(commitlog.Control, record))
-			if roles := c.gateway.Rep.Partitions.Tokens().Policy().Roles(); len(roles) > 0 {
-				t.Errorf("%s is in force", rule)
-			}
 		}
 	})
 }

@@ -120,9 +120,6 @@ func (c *call) enableMount() error {
 		return c.replyUnrecorded(q.change)
 	}
 	mount, err := c.Gateway.Mounts.EnableMount(c.Context(), c.Session, q.path, q.change, gateway.Meta{RequestID: c.ID})
-	if err == gateway.ErrMountLevel && worksUnrecorded && c.isVersion2Already() {
-		return c.replyUnrecorded(q.change)
-	}
 	if err != nil {
 		return err
 	}
@@ -151,7 +148,7 @@ func (c *call) isVersion2Already() bool {
 // a Vault run with few rights.
 func (c *call) replyUnrecorded(change dsv.MountChange) error {
 	if change != (dsv.MountChange{Version: 2}) {
-		c.warn("The mount works, but its description and lease times are not stored. That needs format level 6, and the read, list, " +
+		c.warn("The mount works, but its description and lease times are not stored. That needs the read, list, " +
 			"create, update and destroy rights on all of it.")
 	}
 	return c.replyEmpty()

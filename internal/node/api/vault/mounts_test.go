@@ -43,18 +43,6 @@ func TestMounts(t *testing.T) {
 	}
 }
 
-func TestMountsBelowTheirLevel(t *testing.T) {
-	c := core.New(t, core.Options{Level: meta.MountLevel - 1})
-	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
-	for request, status := range map[string]int{"kv" + version2: 204, "kv/prod" + version2: 400, "kv" + version1: 400} {
-		name, body, _ := strings.Cut(request, " ")
-		r := apitest.Call(t, n, "POST", "/v1/sys/mounts/"+name, string(c.Token.Reveal()), body)
-		if r.StatusCode != status || status == 400 && !strings.Contains(r.Text, "dsvctl log upgrade") {
-			t.Errorf("%s: %d %s", request, r.StatusCode, r.Text)
-		}
-	}
-}
-
 func TestPlainValuesBelowTheirLevel(t *testing.T) {
 	c := core.New(t, core.Options{Level: meta.PlainValuesLevel - 1})
 	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })

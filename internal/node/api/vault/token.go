@@ -149,7 +149,7 @@ func childRoles(policies []string, parent dsv.Login) ([]string, error) {
 	switch {
 	case len(policies) > 0 && len(kept) == 0:
 		return nil, invalid("the policy default grants nothing in DSV: name roles of the parent token, or leave policies out")
-	case lists.Count(parent.Roles, isKept) == len(parent.Roles): // A cluster below level 6 can make this child too.
+	case lists.Count(parent.Roles, isKept) == len(parent.Roles):
 		return nil, nil
 	}
 	return kept, nil

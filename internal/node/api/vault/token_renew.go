@@ -58,7 +58,7 @@ func fixedExpiryAdvice(bearer gateway.Bearer) string {
 	if bearer.Chain != nil && !isChild(bearer) {
 		return "log in again, or have an administrator give the binding --max-ttl or --period"
 	}
-	return "auth/token/create makes renewable children once the cluster has level 6"
+	return "auth/token/create makes renewable children"
 }
 
 func isChild(bearer gateway.Bearer) bool {

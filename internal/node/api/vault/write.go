@@ -12,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gateway"
-	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 var (
@@ -241,8 +240,8 @@ func (c *call) tryPatch(changes jsonNode, cas *uint64) (conflicted bool, err err
 		old = emptyObject // value and value_base64 are one field, so each replaces the other.
 	}
 	patched := mergePatch(old, changes)
-	update := dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version}
-	err = request.IfUnchanged(update, e.Position, func(op dsv.Op) error { return c.writeVersion(op, patched) })
+	update := dsv.Op{Kind: dsv.OpUpdate, IfVersion: &version, IfUnchangedSince: e.Position.String()}
+	err = c.writeVersion(update, patched)
 	return err == errCASMismatch || isAbsent(err), err
 }
 
