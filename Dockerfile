@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# Both commands, static and with the patched Badger, their licence texts, and a CA bundle. Every process
+# The programs, static and with the patched Badger, their licence texts, and a CA bundle. Every process
 # runs as 1000:1000, as the Kafka image does, so that all can read what `dsvctl init` writes.
 
 # Go compiles for the other architecture, so no step needs an emulator.

@@ -58,7 +58,7 @@ help-all: ## this list
 		/^[a-z][a-z0-9-]*:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## dsvnode and dsvctl into bin/, static
+build: ## the programs into bin/, static
 	go build -buildvcs=auto -o bin/ ./cmd/...
 
 # The short forms trade memory for time. In the long forms, the programs collect garbage as they do in production.

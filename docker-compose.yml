@@ -35,8 +35,9 @@ x-init: &init
 
 x-keeper: &keeper
   <<: *dsv
+  entrypoint: [dsvkeeper]
   # A keeper that protects something has no such folder: its shares are in memory only.
-  command: [keeper, --insecure-shares-dir, /var/lib/dsv]
+  command: [--insecure-shares-dir, /var/lib/dsv]
   depends_on:
     init-files: {condition: service_completed_successfully}
   healthcheck:

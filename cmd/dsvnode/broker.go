@@ -3,13 +3,13 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/process"
 )
 
-func brokerCommand(h hangups) *cobra.Command {
-	cfg := config.DefaultBrokerConfig()
+func brokerCommand(h process.Hangups) *cobra.Command {
+	cfg := node.DefaultBrokerConfig()
 	plain := false
 	c := &cobra.Command{
 		Use:   "broker --data-dir DIR",
@@ -19,17 +19,14 @@ func brokerCommand(h hangups) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if plain {
-				cfg.TLS = identity.Files{}
+				cfg.Identity = identity.Files{}
 			}
 			return node.RunBroker(cmd.Context(), cfg, h)
 		},
 	}
-	c.Flags().StringVar(&cfg.Listen, "listen", envOr("DSV_BROKER_LISTEN", cfg.Listen), "address to listen on")
-	c.Flags().StringVar(&cfg.Advertise, "advertise", envOr("DSV_BROKER_ADVERTISE", ""), "address clients are told (default: --listen)")
-	c.Flags().StringVar(&cfg.DataDir, "data-dir", envOr("DSV_BROKER_DATA_DIR", ""), "directory of the log")
+	cfg.AddFlags(c.Flags(), "DSV_BROKER_LISTEN", "DSV_BROKER_METRICS_LISTEN")
+	c.Flags().StringVar(&cfg.Advertise, "advertise", process.EnvOr("DSV_BROKER_ADVERTISE", ""), "address clients are told (default: --listen)")
+	c.Flags().StringVar(&cfg.DataDir, "data-dir", process.EnvOr("DSV_BROKER_DATA_DIR", ""), "directory of the log")
 	c.Flags().BoolVar(&plain, "plaintext", false, "speak plain TCP, on loopback only")
-	identityFlags(c, &cfg.TLS)
-	metricsFlag(c, &cfg.MetricsListen, "DSV_BROKER_METRICS_LISTEN")
-	telemetryFlags(c, &cfg.Telemetry)
 	return c
 }

@@ -12,18 +12,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
 	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/process"
 )
 
 // devPort is the first of the block of ports that `dev` takes on loopback.
 const devPort = 8400
 
-func devCommand(h hangups) *cobra.Command {
+func devCommand(h process.Hangups) *cobra.Command {
 	opt := dev.Options{FirstPort: devPort}
-	telemetry := config.TelemetryConfig{LogLevel: "warn", LogFormat: "text"}
+	logging := process.Log{Level: "warn", Format: "text"}
 	var noContext bool
 	c := &cobra.Command{
 		Use:   "dev",
@@ -37,15 +36,15 @@ func devCommand(h hangups) *cobra.Command {
 			if opt.Memory && cmd.Flags().Changed("dir") {
 				return dsv.Invalid("dir", "has no meaning with --memory, which writes no file")
 			}
-			return runDev(cmd, opt, telemetry, h, !noContext && !opt.Memory)
+			return runDev(cmd, opt, logging, h, !noContext && !opt.Memory)
 		},
 	}
-	c.Flags().StringVar(&opt.Dir, "dir", envOr("DSV_DEV_DIR", defaultDevDir()), "cluster directory")
+	c.Flags().StringVar(&opt.Dir, "dir", process.EnvOr("DSV_DEV_DIR", defaultDevDir()), "cluster directory")
 	c.Flags().BoolVar(&opt.Memory, "memory", false, "keep everything in memory and write no file; gone when it ends")
 	c.Flags().IntVar(&opt.FirstPort, "port", devPort, "first of 19 ports on loopback, when the cluster is made; 0 takes free ones")
 	c.Flags().StringArrayVar(&opt.Protect, "protect", nil, "prefix to protect permanently, to try end-to-end mode; repeat for more")
 	c.Flags().BoolVar(&noContext, "no-context", false, "leave the contexts of dsvctl as they are")
-	telemetryFlags(c, &telemetry)
+	logging.AddFlags(c.Flags())
 	return c
 }
 
@@ -88,8 +87,8 @@ func printEndToEndUsage(cmd *cobra.Command, c *dev.Cluster, addsContext bool) {
 	fmt.Fprintf(out, "# or, without any export: dsvctl --context %s secret list\n", name)
 }
 
-func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups, addsContext bool) error {
-	log, level := node.NewLogger(t, cmd.ErrOrStderr())
+func runDev(cmd *cobra.Command, opt dev.Options, logging process.Log, h process.Hangups, addsContext bool) error {
+	log, level := logging.Logger(cmd.ErrOrStderr())
 	configuredLevel := level.Level()
 	if configuredLevel == slog.LevelWarn { // Until all nodes are up, each would warn that it is sealed and reaches no other.
 		level.Set(slog.LevelError)
@@ -134,7 +133,7 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 	}
 	fmt.Fprintf(out, "# the console is at %s/ui/; dsvctl ui opens it signed in\n", c.Endpoints()[0])
 	fmt.Fprintln(out, "# dsvctl status; Ctrl-C ends the cluster")
-	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // The nodes reload their files by themselves.
+	process.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // The nodes reload their files by themselves.
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")
 	if configuredLevel == slog.LevelWarn { // The nodes would warn that they lose each other.
 		level.Set(slog.LevelError)

@@ -10,10 +10,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/process"
 	"github.com/dsvault/dsv/internal/store/drivers"
 )
 
-func serveCommand(h hangups) *cobra.Command {
+func serveCommand(h process.Hangups) *cobra.Command {
 	var check bool
 	c := withNodeConfig(&cobra.Command{
 		Use:   "serve --config FILE",
@@ -84,7 +85,7 @@ func probeCommand() *cobra.Command {
 			case file == "" && address == "" || file != "" && address != "":
 				return dsv.Invalid("probe", "needs one of --config and --keeper")
 			case file == "":
-				return node.ProbeKeeper(cmd.Context(), config.KeeperConfig{Listen: address})
+				return node.ProbeKeeper(cmd.Context(), address)
 			}
 			cfg, err := config.Load(file, os.LookupEnv)
 			if err != nil {

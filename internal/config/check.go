@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 )
@@ -162,7 +163,7 @@ func (c *Config) checkListeners(f *Faults) {
 		}
 		checkListen(f, l.path, l.address)
 		for _, other := range listeners[:i] {
-			if overlap(l.address, other.address) {
+			if address.Overlap(l.address, other.address) {
 				f.Add(l.path, "%q is taken by %s (%q): use another port", l.address, other.path, other.address)
 			}
 		}

@@ -1,4 +1,4 @@
-// Package config reads and checks the configuration of a node, a keeper and the embedded broker.
+// Package config reads and checks the configuration of a node.
 //
 // Start with Load, which reads a node's dsv.yaml into a Config. Every check collects all faults in a
 // Faults, so that one run reports each of them with its key and line. Package setup uses the same decoder and

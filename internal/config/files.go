@@ -50,21 +50,11 @@ type identityLoader func(identity.Files) (*identity.Identity, error)
 // checkIdentity loads an identity. It returns nil if the files have a fault, or if they are WorkloadAPI.
 func checkIdentity(f *Faults, path string, files identity.Files, load identityLoader) *identity.Identity {
 	faulty := f.Has(path+".ca") || f.Has(path+".cert") || f.Has(path+".key")
-	if faulty || files == WorkloadAPI {
+	if faulty || files == identity.WorkloadAPI {
 		return nil
 	}
 	id, err := load(files)
 	f.addLines(path, err)
-	return id
-}
-
-// checkRole loads the identity of a process that must have the given role, and may have any name.
-func checkRole(f *Faults, path string, files identity.Files, role identity.Role) *identity.Identity {
-	checkFiles(f, path, files)
-	id := checkIdentity(f, path, files, identity.Load)
-	if id != nil && id.ID().Role != role {
-		f.Add(path+".cert", "is the certificate of %s: use that of a %s", id.ID(), role)
-	}
 	return id
 }
 

@@ -121,7 +121,7 @@ func (c *Config) preferWorkloadAPI(f *Faults, env Env) {
 		f.Add("api_identity", "is missing: with %s, the HTTP API still needs certificate files, which clients check",
 			identity.SocketVar)
 	}
-	c.Identity = WorkloadAPI
+	c.Identity = identity.WorkloadAPI
 }
 
 // readFile reads a regular file of at most maxFileSize bytes.

@@ -61,15 +61,6 @@ func TestLoadRefusesOldNode(t *testing.T) {
 	configtest.RefusesOld(t, dir, load(newFile, dataDir(filepath.Join(node, "data"))))
 }
 
-func TestBrokerRefusesOldDirectory(t *testing.T) {
-	dir := configtest.OldDirectory(t)
-	c := BrokerConfig{Listen: "127.0.0.1:9094", DataDir: filepath.Join(dir, "broker-data"), Telemetry: Default().Telemetry}
-	configtest.RefusesOld(t, dir, func() error {
-		_, err := c.Load()
-		return err
-	})
-}
-
 // A current directory can look old in one respect: a wrongly issued certificate, or a flipped bit in the manifest.
 func TestCurrentDirectoryIsNotCalledOld(t *testing.T) {
 	dir := configtest.OldDirectory(t)

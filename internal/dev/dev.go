@@ -29,6 +29,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/ctl/contexts"
 	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/keys/keeper/daemon"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -195,7 +196,7 @@ func (c *Cluster) startKeeper(keepersCtx context.Context, at dsv.KeeperAddress) 
 	if err != nil {
 		return err
 	}
-	k, err := node.NewKeeper(id, onLoopback(at.Addr), c.pathInDir("insecure-dev-keepers", name), c.opt.Logger.With("keeper", name))
+	k, err := daemon.Listen(id, onLoopback(at.Addr), c.pathInDir("insecure-dev-keepers", name), c.opt.Logger.With("keeper", name))
 	if err == nil {
 		c.keepers.Go(func() error { return k.Run(keepersCtx) })
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/keys/keeper"
-	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -115,7 +115,7 @@ func (n *Node) describeAudit(info *wire.Info) {
 	}
 }
 
-func (n *Node) auditMetrics(add api.AddMetric) {
+func (n *Node) auditMetrics(add metrics.Add) {
 	s := n.audit.Status()
 	flag := map[bool]float64{true: 1}
 	add("dsv_audit_failing", "1 while this node cannot write its audit log, and so gives readers no shards.",

@@ -1,6 +1,5 @@
-// Package node assembles the processes of a cluster, and runs them from start to stop: a node ([Serve]), a keeper
-// ([RunKeeper]) and the embedded broker ([RunBroker]). Start reading at Node.unseal in unseal.go, which lists the steps
-// of a node's start.
+// Package node assembles a node ([Serve]) or the embedded broker ([RunBroker]), and runs it from start to stop. Start
+// reading at Node.unseal in unseal.go, which lists the steps of a node's start.
 //
 // A node's store is encrypted under a root key that is never on its disk in the clear. So a [Node] starts sealed: its
 // ports are open, and it answers every request with the reason why it cannot serve yet. It then collects the root key

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/node/gossip"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/tracing"
+	"github.com/dsvault/dsv/internal/process"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 
@@ -35,7 +35,7 @@ type Environment struct {
 	// tests on a network in memory.
 	Insecure bool
 	// Hangups delivers the signals that trigger a reload. It may be nil.
-	Hangups <-chan os.Signal
+	Hangups process.Hangups
 	// Config rereads the configuration, as at each reload. With nil, the configuration stays as it is.
 	Config func() (config.Config, error)
 	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
@@ -58,7 +58,7 @@ type Environment struct {
 
 func (env Environment) withDefaults(c config.Config) Environment {
 	if env.Logger == nil {
-		env.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
+		env.Logger, _ = process.Log{Level: c.Telemetry.LogLevel, Format: c.Telemetry.LogFormat}.Logger(os.Stderr)
 	}
 	if env.Config == nil {
 		env.Config = func() (config.Config, error) { return c, nil }
@@ -67,15 +67,4 @@ func (env Environment) withDefaults(c config.Config) Environment {
 		env.Listen = net.Listen
 	}
 	return env
-}
-
-// NewLogger returns the logger for a telemetry section, and its level, which may be changed.
-func NewLogger(t config.TelemetryConfig, out io.Writer) (*slog.Logger, *slog.LevelVar) {
-	level := new(slog.LevelVar)
-	_ = level.UnmarshalText([]byte(t.LogLevel)) // an unknown word leaves it at info
-	opts := &slog.HandlerOptions{Level: level}
-	if t.LogFormat == "text" {
-		return slog.New(slog.NewTextHandler(out, opts)), level
-	}
-	return slog.New(slog.NewJSONHandler(out, opts)), level
 }

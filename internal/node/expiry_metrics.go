@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -32,7 +32,7 @@ type expiryCounts struct {
 
 // report adds the metrics, or none if the store cannot be read. A count is cached for 100 times as long as it took, so
 // scrapes cost at most 1% of a processor.
-func (m *expiryMetrics) report(add api.AddMetric, rep *replica.Replica) {
+func (m *expiryMetrics) report(add metrics.Add, rep *replica.Replica) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now := time.Now(); !now.Before(m.until) {
@@ -106,7 +106,7 @@ func (c *expiryCounts) addDue(tx store.Txn, p dsv.Partition, path dsv.Path, due 
 }
 
 // addExpiringTokens counts the tokens that will soon expire.
-func addExpiringTokens(add api.AddMetric, tokens *auth.TokenSet) {
+func addExpiringTokens(add metrics.Add, tokens *auth.TokenSet) {
 	now := time.Now()
 	expiring := tokens.Expiring(now, time.Duration(expiryDays[len(expiryDays)-1])*24*time.Hour)
 	for _, days := range expiryDays {

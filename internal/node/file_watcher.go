@@ -58,7 +58,7 @@ func (w *fileWatcher) reload() error {
 	case w.wake <- struct{}{}:
 	default:
 	}
-	certErr := reloadIdentities(w.creds.ids...)
+	certErr := identity.ReloadAll(w.creds.ids...)
 	file, err := w.readConfig()
 	if err != nil {
 		return err // Reading the configuration checks the certificates too, so err includes certErr.

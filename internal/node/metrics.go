@@ -6,13 +6,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/base/version"
-	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/health"
 )
 
 // metrics adds this node's own metrics to /metrics. It may be called only once the store is open.
-func (n *Node) metrics(add api.AddMetric) {
+func (n *Node) metrics(add metrics.Add) {
 	o := n.opened.Load()
 	stats, findings := o.rep.Inspector.Stats(), o.rep.Health
 	count := func(name, help string, value int64) { add(name, help, float64(value), nil) }

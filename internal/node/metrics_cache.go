@@ -1,11 +1,11 @@
 package node
 
 import (
-	"github.com/dsvault/dsv/internal/node/api"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/cache"
 )
 
-func addCacheMetrics(add api.AddMetric, c *cache.Cache) {
+func addCacheMetrics(add metrics.Add, c *cache.Cache) {
 	stats := c.Stats()
 	add("dsv_cache_settings", "Tokens and other settings in this node's memory.", float64(c.Settings().Len()), nil)
 	add("dsv_cache_silence_seconds", "How long the cache has not heard from its store. At 10 the node refuses callers.",

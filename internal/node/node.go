@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/node/gossip"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/process"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -97,7 +98,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 	})
 	n.wg.Go(func() { n.watchFindings(ctx) })
-	n.wg.Go(func() { OnHangup(ctx, n.env.Hangups, n.logger, n.Reload) })
+	n.wg.Go(func() { process.OnHangup(ctx, n.env.Hangups, n.logger, n.Reload) })
 	for _, id := range n.creds.ids {
 		n.wg.Go(func() { id.Watch(ctx, n.logger) })
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 )
@@ -25,7 +26,7 @@ func Probe(ctx context.Context, c config.Config) error {
 	tls.ServerName, _, _ = net.SplitHostPort(c.Self().API) // Check has refused any other form
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+config.Loopback(c.API.Listen)+"/readyz?verbose", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address.Loopback(c.API.Listen)+"/readyz?verbose", nil)
 	if err != nil {
 		return err
 	}
@@ -42,10 +43,10 @@ func Probe(ctx context.Context, c config.Config) error {
 	return nil
 }
 
-// ProbeKeeper checks whether the keeper of this configuration, on this machine, accepts connections. A keeper serves
-// only nodes, so nothing more can be checked.
-func ProbeKeeper(ctx context.Context, c config.KeeperConfig) error {
-	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", config.Loopback(c.Listen))
+// ProbeKeeper checks whether the keeper that listens at an address of this machine accepts connections. A keeper
+// serves only nodes, so nothing more can be checked.
+func ProbeKeeper(ctx context.Context, listen string) error {
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", address.Loopback(listen))
 	if err != nil {
 		return fmt.Errorf("probe: %w", err)
 	}

@@ -63,8 +63,7 @@ func TestKeeperProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := config.DefaultKeeperConfig()
-	k.Listen = ln.Addr().String()
+	k := ln.Addr().String()
 	if err := ProbeKeeper(t.Context(), k); err != nil {
 		t.Error(err)
 	}

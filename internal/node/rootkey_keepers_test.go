@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/tests/kit/configtest"
@@ -95,7 +96,7 @@ func TestKeepersGetTheirSharesBeforeTheNodeIsUnsealed(t *testing.T) {
 
 // Nodes tell each other the addresses of their keepers, in messages of bounded size.
 func TestAHostIsShort(t *testing.T) {
-	if !config.IsHost("fe80::1%eth0") || config.IsHost("fe80::1%"+strings.Repeat("x", 300)) {
+	if !address.IsHost("fe80::1%eth0") || address.IsHost("fe80::1%"+strings.Repeat("x", 300)) {
 		t.Error("the zone of an address counts as a part of it")
 	}
 }

@@ -119,7 +119,7 @@ func newWithFiles(ctx context.Context, cfg config.Config, env Environment) (*Nod
 
 // newWithIdentity is New, but first fetches the node's identity if it comes from the SPIFFE Workload API.
 func newWithIdentity(ctx context.Context, cfg config.Config, env Environment) (*Node, error) {
-	if cfg.Identity == config.WorkloadAPI {
+	if cfg.Identity == identity.WorkloadAPI {
 		id, err := identity.FromWorkloadAPI(ctx, identity.RoleNode, env.withDefaults(cfg).Logger)
 		if err != nil {
 			return nil, err

@@ -78,6 +78,8 @@ func TestChart(t *testing.T) {
 	helm := func(args ...string) *exec.Cmd { return helmTemplate(sourceChart, args...) }
 	for _, c := range []struct{ args, want []string }{
 		{[]string{three, image}, []string{"minAvailable: 6", "{name: api, port: 9400}", `":9410"`, `node-restriction.kubernetes.io/dsv-prod: "k3"`, "- port: 9400"}},
+		{[]string{three, "--set=image=mirror.example.com/dsv:" + version.Release}, []string{"command: [dsvkeeper]"}},
+		{[]string{three, "--set=image=mirror.example.com/dsv:0.6.0"}, []string{"command: [dsvnode, keeper]"}},
 		{[]string{three, image, "--set=auditExport.secret=prod-audit,auditExport.format=ocsf"},
 			[]string{"minAvailable: 6", "--format, ocsf", `secretName: "prod-audit"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{three, image, "--set=stores.n1.driver=postgres,stores.n1.volume=false,stores.n1.secret=db,stores.n2.driver=etcd"},

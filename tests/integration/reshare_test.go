@@ -50,7 +50,7 @@ func TestReshare(t *testing.T) {
 	}()
 
 	moved := freeAddr(t)
-	k := exec.CommandContext(t.Context(), w.Program("dsvnode"), "keeper", "--listen", moved)
+	k := exec.CommandContext(t.Context(), w.Program("dsvkeeper"), "--listen", moved)
 	k.Dir = w.Layout().Keeper("k3") // its identity
 	if err := k.Start(); err != nil {
 		t.Fatal(err)

@@ -65,7 +65,7 @@ func documents(t *testing.T) map[string]string {
 // TestDocumentedCommands: every command that the documents show is known to
 // its binary, with every flag.
 func TestDocumentedCommands(t *testing.T) {
-	shown := regexp.MustCompile("(?m)(?:^[^|`\\n]*\\| *|^[#$]? *|`)(?:bin/)?(dsv(?:ctl|node) [a-z][^`\\n#|>]*)")
+	shown := regexp.MustCompile("(?m)(?:^[^|`\\n]*\\| *|^[#$]? *|`)(?:bin/)?(dsv(?:ctl [a-z]|node [a-z]|keeper -)[^`\\n#|>]*)")
 	quoted := regexp.MustCompile(`'[^']*'`) // It may be the command line of another program.
 	found := 0
 	for file, text := range documents(t) {

@@ -43,7 +43,7 @@ func TestReleaseNumbersAgree(t *testing.T) {
 		}
 		expect(c.file, string(text), c.pattern, c.want)
 	}
-	for _, program := range []string{"dsvnode", "dsvctl"} {
+	for _, program := range []string{"dsvnode", "dsvkeeper", "dsvctl"} {
 		said, err := command(t, program, "version")
 		if err != nil {
 			t.Fatalf("%s version: %v\n%s", program, err, said)

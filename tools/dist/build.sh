@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: build.sh FOLDER
 #
-# Builds dsvnode and dsvctl for release into FOLDER: static, stripped and with the patched Badger.
+# Builds dsvnode, dsvkeeper and dsvctl for release into FOLDER: static, stripped and with the patched Badger.
 # GOOS and GOARCH choose the platform; Windows gets dsvctl alone. The script fails if a program links Badger without the patch.
 # It refuses a Go that lacks security fixes: tools/toolchain.sh prints a GOTOOLCHAIN that has them.
 set -eu

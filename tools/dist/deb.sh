@@ -10,7 +10,7 @@ version=$(tools/dist/version.sh debian)
 # By the level, dsvctl install tells whether a cluster can go back to this package.
 level=$(sed -n 's/^const Level = \([0-9]*\)$/\1/p' internal/meta/record.go)
 install -d "$root/DEBIAN"
-install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvctl"
+install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvkeeper" "$2/dsvctl"
 install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
 install -D -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
 install -D -m 0644 tools/dist/needrestart.conf "$root/etc/needrestart/conf.d/dsv.conf"

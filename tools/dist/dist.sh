@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: dist.sh [FOLDER]
 #
-# Builds a release: for each platform an archive with both commands, the manual and the licence texts, for each Linux
+# Builds a release: for each platform an archive with the programs, the manual and the licence texts, for each Linux
 # a Debian package with the same, and SHA256SUMS. They go into FOLDER, or replace dist/ once all are built.
 # Windows gets dsvctl alone. PLATFORMS="linux/amd64" builds fewer. The script needs dpkg-deb, GNU tar and zip.
 # It builds with the Go that tools/toolchain.sh chooses. KAFKA=1 adds the package dsv-kafka, which needs Maven and unzip.

@@ -79,7 +79,7 @@ copy_texts go "$goroot" "$goroot"
 [ -n "$licensed" ] || fail "$goroot has no LICENSE. Build a release with Go from go.dev."
 
 {
-	echo "dsvnode and dsvctl contain the following software. The licence of DSV itself is ../LICENSE."
+	echo "The programs of DSV contain the following software. The licence of DSV itself is ../LICENSE."
 	echo "\"go mod download MODULE@VERSION\" fetches the source of a module."
 	echo "Only github.com/dgraph-io/badger/v4 is modified. badger.patch in this folder has the changes."
 	describe go "$(go env GOVERSION)" https://go.dev/dl/

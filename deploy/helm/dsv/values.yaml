@@ -3,6 +3,7 @@
 #   helm upgrade --install prod dsv-VERSION.tgz -n dsv -f prod/cluster.yaml -f my-values.yaml
 
 # "" is the image of the chart's release. The chart in the source tree has none, and needs one that `make image` has built.
+# With an image whose tag is not the chart's version, the keepers run `dsvnode keeper`, since it may lack dsvkeeper.
 image: ""
 imagePullSecrets: []
 

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/operator/reconcile"
@@ -48,7 +48,7 @@ func withRecovery(a *cmdutil.App, c *cobra.Command, dir *string) *cobra.Command 
 			return cmdutil.Usage("--from takes everything from the running cluster, so leave out --" + ofNewCluster[i])
 		case *dir == "":
 			return cmdutil.Usage("--dir is missing: it names the directory of the cluster")
-		case !config.IsHost(*from):
+		case !address.IsHost(*from):
 			return cmdutil.Usage("--from must be the name or address of a node's machine, without a port")
 		}
 		return fetch(cmd, list)

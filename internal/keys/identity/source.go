@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -92,6 +93,18 @@ func (m *material) ownExpiry() Expiry {
 		return Expiry{Subject: "others"}
 	}
 	return expiryOf(m.cert.Leaf)
+}
+
+// ReloadAll reloads each identity that is not nil, and returns all errors.
+func ReloadAll(ids ...*Identity) error {
+	var errs []error
+	for _, id := range ids {
+		if id != nil {
+			_, err := id.Reload()
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // Reload reads the files again. If they have changed and are good, every new connection uses them, and it returns true.

@@ -25,6 +25,9 @@ import (
 // SocketVar is the environment variable with the address of the SPIFFE Workload API.
 const SocketVar = "SPIFFE_ENDPOINT_SOCKET"
 
+// WorkloadAPI takes the place of the files for an identity that comes from the SPIFFE Workload API.
+var WorkloadAPI = Files{CA: SocketVar, Cert: SocketVar, Key: SocketVar}
+
 const (
 	// clockPoll is how often certificates that are not valid yet are compared with the clock. A timer for their start
 	// would miss a clock that is corrected meanwhile.

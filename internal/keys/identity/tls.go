@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -98,6 +99,16 @@ func PeerID(cs *tls.ConnectionState) (ID, error) {
 		return ID{}, ErrNoCertificate
 	}
 	return certID(cs.PeerCertificates[0])
+}
+
+// OnlyRoles returns a check for ServerTLS that refuses callers of all other roles.
+func OnlyRoles(roles ...Role) func(ID) error {
+	return func(who ID) error {
+		if !slices.Contains(roles, who.Role) {
+			return fmt.Errorf("%s is refused: this port is for the roles %v", who, roles)
+		}
+		return nil
+	}
 }
 
 // HTTPServerTLS is the server side of the public HTTP API. It asks for no client

@@ -2,20 +2,14 @@ package api
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/metrics"
 )
-
-// AddMetric adds one sample to /metrics: a counter if its name ends in _total, and a gauge otherwise. No label may name
-// a secret or a caller.
-type AddMetric func(name, help string, value float64, labels map[string]string)
 
 func newDurationHistogram() *prometheus.HistogramVec {
 	return prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -30,8 +24,8 @@ func newDurationHistogram() *prometheus.HistogramVec {
 func Metrics(c *Call) error {
 	s := c.server
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(s.duration, runtimeCollector())
-	add := addTo(registry)
+	registry.MustRegister(s.duration, metrics.Runtime())
+	add := metrics.To(registry)
 	if status, err := c.Gateway.Cluster.Status(c.ctx, c.Session); err == nil {
 		addClusterMetrics(add, status)
 		addFindingMetrics(add, status.Findings)
@@ -44,29 +38,7 @@ func Metrics(c *Call) error {
 	return nil
 }
 
-// runtimeCollector reports the Go runtime. Of memory it reports only the total, because a count of allocated
-// bytes would reveal how long values are.
-func runtimeCollector() prometheus.Collector {
-	total := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/memory/classes/total:")}
-	return collectors.NewGoCollector(
-		collectors.WithGoCollectorMemStatsMetricsDisabled(),
-		collectors.WithGoCollectorRuntimeMetrics(total),
-	)
-}
-
-func addTo(registry *prometheus.Registry) AddMetric {
-	return func(name, help string, value float64, labels map[string]string) {
-		opts := prometheus.Opts{Name: name, Help: help, ConstLabels: labels}
-		get := func() float64 { return value }
-		if strings.HasSuffix(name, "_total") {
-			registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(opts), get))
-		} else {
-			registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts), get))
-		}
-	}
-}
-
-func addClusterMetrics(add AddMetric, st dsv.Status) {
+func addClusterMetrics(add metrics.Add, st dsv.Status) {
 	for _, state := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable} {
 		value := 0.0
 		if state == st.State {
@@ -99,7 +71,7 @@ func addClusterMetrics(add AddMetric, st dsv.Status) {
 }
 
 // addFindingMetrics adds one series for each kind of finding.
-func addFindingMetrics(add AddMetric, findings []dsv.Finding) {
+func addFindingMetrics(add metrics.Add, findings []dsv.Finding) {
 	oldest := map[string]dsv.Finding{}
 	for _, f := range findings {
 		if other, seen := oldest[f.ID]; !seen || f.Since.Before(other.Since.Time) {
@@ -114,7 +86,7 @@ func addFindingMetrics(add AddMetric, findings []dsv.Finding) {
 	}
 }
 
-func addBackupMetrics(add AddMetric, b dsv.BackupStatus) {
+func addBackupMetrics(add metrics.Add, b dsv.BackupStatus) {
 	add("dsv_backup_restorable_timestamp_seconds",
 		"Up to when the newest set of backups that can be restored has all writes, in Unix time; 0 if none is known.",
 		float64(max(b.Restorable.Unix(), 0)), nil)

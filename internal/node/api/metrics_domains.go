@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
 // addDomainMetrics adds the series of one failure domain. A series that does not apply is 0 rather than absent, so that
 // an alerting rule sees it change.
-func addDomainMetrics(add AddMetric, d dsv.Domain) {
+func addDomainMetrics(add metrics.Add, d dsv.Domain) {
 	flags := func(name, help, label string, all, set []string) {
 		for _, word := range all {
 			value := 0.0

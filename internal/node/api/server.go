@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/limit"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/tracing"
 )
 
@@ -43,7 +44,7 @@ type Config struct {
 	// Findings returns the latest findings, for /readyz?verbose. It may be nil.
 	Findings func() []dsv.Finding
 	// Metrics adds the node's own metrics to /metrics.
-	Metrics func(AddMetric)
+	Metrics func(metrics.Add)
 	// Log gets each request at level debug, and internal errors at level error.
 	Log *slog.Logger
 	// Audit receives the audit records of requests. If it is nil, none are written.

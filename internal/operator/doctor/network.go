@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/machine"
 )
@@ -126,7 +126,7 @@ func (l listener) tryBind() error {
 
 // checkListeners checks that a process has its ports, or can take them. The first listener shows its certificate.
 func checkListeners(ctx context.Context, who string, verify verifyFunc, listeners []listener) []Result {
-	self := target{address: config.Loopback(listeners[0].address), verify: verify}
+	self := target{address: address.Loopback(listeners[0].address), verify: verify}
 	err := self.reach(ctx)
 	switch {
 	case err == nil:

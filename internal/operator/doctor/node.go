@@ -24,7 +24,7 @@ type node struct {
 // nodeProbes takes the results of config.Load.
 func nodeProbes(cfg config.Config, err error) []probe {
 	n := &node{cfg: cfg}
-	if err == nil && cfg.Identity != config.WorkloadAPI {
+	if err == nil && cfg.Identity != identity.WorkloadAPI {
 		n.id, err = identity.Load(cfg.Identity)
 	}
 	if err != nil {

@@ -2,14 +2,15 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/keys/keeper/daemon"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -23,6 +24,10 @@ func serviceProbe(m *machine.Machine, role bundle.Role, dataDir string) probe {
 		if err != nil || m.UnitFiles(role) == nil {
 			return []Result{Services.warn("the machine lacks %s or its user", service.Unit).
 				advise("Run dsvctl install, unless another supervisor starts the %s.", role)}
+		}
+		if program := m.MissingProgram(role); program != "" {
+			return []Result{Services.fail("%s starts %s, which does not exist", service.Unit, program).
+				advise("Install that program or correct the unit, before the %s restarts.", role)}
 		}
 		for _, dir := range []string{m.Folder(role), dataDir} {
 			if path := firstUnreadable(dir, user); path != "" {
@@ -84,15 +89,15 @@ func readable(info fs.FileInfo, user machine.Owner) bool {
 
 func keeperProbe(m *machine.Machine) probe {
 	return func(ctx context.Context) []Result {
-		cfg := config.DefaultKeeperConfig()
+		cfg := daemon.DefaultConfig()
 		cfg.Listen = m.KeeperListen()
 		cfg.Identity = setup.Identity(m.Folder(bundle.Keeper))
 		listeners := []listener{{"tcp", cfg.Listen}}
 		if m.Environment(bundle.Keeper)[identity.SocketVar] != "" {
 			return checkListeners(ctx, "the keeper", nil, listeners)
 		}
-		id, err := cfg.Load()
-		if err != nil {
+		id, err := cfg.LoadIdentity()
+		if err := errors.Join(cfg.Check(), err); err != nil {
 			return []Result{Files.fail("%v", err).advise("Correct that, or run dsvctl install --replace certificates.")}
 		}
 		ports := checkListeners(ctx, "keeper "+id.ID().Name, verifier(id, identity.RoleKeeper, id.ID().NodeID()), listeners)

@@ -15,8 +15,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/deploy/systemd"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/base/crypt"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
@@ -65,7 +65,7 @@ func (m *Machine) writeBackupJob(ctx context.Context, job *bundle.BackupJob) err
 		Name:        cfg.Cluster.Name,
 		ID:          cfg.Cluster.ID,
 		Fingerprint: job.Fingerprint,
-		Nodes:       []custodian.Node{{ID: cfg.Node.ID, API: config.Loopback(cfg.API.Listen)}},
+		Nodes:       []custodian.Node{{ID: cfg.Node.ID, API: address.Loopback(cfg.API.Listen)}},
 	})
 	if err != nil {
 		return err

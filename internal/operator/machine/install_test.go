@@ -116,6 +116,7 @@ func TestInstallStartsEachProcessOnceAndInOrder(t *testing.T) {
 	install(Options{}, "dsvkeeper.service", "dsvnode.service")
 
 	f.has("/etc/systemd/system/dsvnode.service", "ExecStart=/usr/local/bin/dsvnode serve")
+	f.has("/etc/systemd/system/dsvkeeper.service", "ExecStart=/usr/local/bin/dsvnode keeper\n")
 	f.has("/etc/systemd/system/dsvnode.service.d/10-bundle.conf", "ReadWritePaths=/srv/dsv\n")
 	f.has("/etc/kafka-dsv/server.properties", "node.id=2\ncontroller.quorum.voters=1@m2:9093,2@m1:9093,3@m3:9093\n")
 	f.write("/etc/systemd/system/dsvnode.service.d/override.conf", "[Service]\nEnvironment=\"A=b c\" DSV_API_LISTEN=':9400'\n")
@@ -192,4 +193,20 @@ func TestInstallKeepsTheBrokerSettingsOfAnEarlierRelease(t *testing.T) {
 	f.has(file, earlier)
 	must(t, f.Install(t.Context(), b, Options{Replace: []string{bundle.PropertiesFile}}))
 	f.has(file, bundle.FailoverSettings)
+}
+
+func TestKeeperUnitRunsDsvkeeper(t *testing.T) {
+	f := newFixture(t)
+	f.write("/usr/local/bin/dsvkeeper", "")
+	if err := f.writeUnit(bundle.Keeper, bundle.Manifest{KeeperPort: 8410}); err != nil {
+		t.Fatal(err)
+	}
+	f.has("/etc/systemd/system/dsvkeeper.service", "ExecStart=/usr/local/bin/dsvkeeper\n")
+	if program := f.MissingProgram(bundle.Keeper); program != "" {
+		t.Errorf("%s counts as missing", program)
+	}
+	f.write("/etc/systemd/system/dsvkeeper.service.d/override.conf", "[Service]\nExecStart=\nExecStart=/usr/bin/dsvkeeper --log-level debug\n")
+	if program := f.MissingProgram(bundle.Keeper); program != "/usr/bin/dsvkeeper" {
+		t.Errorf("%q counts as missing", program)
+	}
 }

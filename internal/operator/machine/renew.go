@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 )
@@ -146,7 +146,7 @@ func (m *Machine) awaitReload(ctx context.Context, c *change, manifest bundle.Ma
 	ctx, cancel := context.WithTimeout(ctx, reloadTime)
 	defer cancel()
 	for {
-		chain, err := Shown(ctx, config.Loopback(listen))
+		chain, err := Shown(ctx, address.Loopback(listen))
 		switch {
 		case errors.Is(err, syscall.ECONNREFUSED):
 			m.Printf("%s does not run, and has a certificate until %s for its next start", c.who, until)

@@ -61,8 +61,10 @@ func (p *Process) Fails() bool { return p.Activity == "failed" || p.Activity == 
 // IsNew reports whether the process has yet to be started by an installation.
 func (p *Process) IsNew() bool { return !p.Enabled && !p.Runs() }
 
-// RunsPackagedProgram reports whether a node or a keeper would run the program of the package dsv, once that is there.
-func (p *Process) RunsPackagedProgram() bool { return p.Program == "" || p.Program == packagedProgram }
+// RunsPackagedProgram reports whether a node or a keeper would run a program of the package dsv, once that is there.
+func (p *Process) RunsPackagedProgram() bool {
+	return p.Program == "" || p.Program == packagedProgram || p.Program == packagedKeeper
+}
 
 // Certificate returns the certificate in the folder, or nil.
 func (p *Process) Certificate() *x509.Certificate { return Leaf(p.Texts) }

@@ -22,6 +22,7 @@ const (
 	dropInFile = "10-bundle.conf"
 
 	packagedProgram = "/usr/bin/dsvnode"
+	packagedKeeper  = "/usr/bin/dsvkeeper"
 
 	dataDirVar          = "DSV_DATA_DIR"
 	defaultDataDir      = "/var/lib/dsv"
@@ -37,6 +38,15 @@ func (m *Machine) program() (string, error) {
 		}
 	}
 	return "", errors.New("dsvnode is neither in /usr/bin nor in /usr/local/bin: install the package or the archive of DSV first")
+}
+
+// keeperCommand returns the command that starts a keeper: dsvkeeper, if it was installed beside dsvnode.
+func (m *Machine) keeperCommand(dsvnode string) string {
+	dsvkeeper := filepath.Join(filepath.Dir(dsvnode), "dsvkeeper")
+	if exists(m.Path(dsvkeeper)) {
+		return dsvkeeper
+	}
+	return dsvnode + " keeper"
 }
 
 // UnitFiles returns the unit of a role and then its drop-ins, or nil if the machine lacks that unit.
@@ -61,6 +71,7 @@ func (m *Machine) unitFiles(unit string) []string {
 
 var (
 	environmentLine = regexp.MustCompile(`(?m)^\s*Environment=(.*)$`)
+	programLine     = regexp.MustCompile(`(?m)^\s*ExecStart=(/\S+)`)
 	assignment      = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
 	unquote         = strings.NewReplacer(`"`, "", `'`, "").Replace
 )
@@ -80,6 +91,21 @@ func (m *Machine) Environment(role bundle.Role) map[string]string {
 	return env
 }
 
+// MissingProgram returns the path that a role's unit starts, if no such file exists. Otherwise it returns "".
+func (m *Machine) MissingProgram(role bundle.Role) string {
+	program := ""
+	for _, file := range m.UnitFiles(role) {
+		text, _ := os.ReadFile(file)
+		for _, line := range programLine.FindAllStringSubmatch(string(text), -1) {
+			program = line[1]
+		}
+	}
+	if exists(m.Path(program)) {
+		return ""
+	}
+	return program
+}
+
 // writeUnit writes the unit of a role unless the machine has one, and a drop-in for what the bundle sets differently.
 func (m *Machine) writeUnit(role bundle.Role, manifest bundle.Manifest) error {
 	unit := Services[role].Unit
@@ -88,8 +114,9 @@ func (m *Machine) writeUnit(role bundle.Role, manifest bundle.Manifest) error {
 		if err != nil {
 			return err
 		}
-		text := bytes.ReplaceAll(crypt.Must(systemd.Units.ReadFile(unit)), []byte(packagedProgram), []byte(program))
-		if err := m.writePublic(m.Path(unitFolder, unit), text); err != nil {
+		installed := strings.NewReplacer(packagedProgram, program, packagedKeeper, m.keeperCommand(program))
+		text := installed.Replace(string(crypt.Must(systemd.Units.ReadFile(unit))))
+		if err := m.writePublic(m.Path(unitFolder, unit), []byte(text)); err != nil {
 			return err
 		}
 	}

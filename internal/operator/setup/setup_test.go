@@ -22,10 +22,12 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/keys/keeper/daemon"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/setup"
 	"github.com/dsvault/dsv/internal/operator/setup/setuptest"
+	"github.com/dsvault/dsv/internal/process"
 )
 
 // TestNodesStartFromWhatInitWrites: each node's file passes the node's own
@@ -51,15 +53,15 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 		}
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
-		c := config.DefaultKeeperConfig()
+		c := daemon.DefaultConfig()
 		c.Identity = setup.Identity(l.Keeper(id))
-		if _, err := c.Load(); err != nil {
+		if _, err := c.LoadIdentity(); err != nil {
 			t.Error(err)
 		}
 	}
-	b := config.DefaultBrokerConfig()
-	b.DataDir, b.TLS = dir, setup.Identity(l.Broker())
-	if _, err := b.Load(); err != nil {
+	b := process.DefaultConfig(identity.RoleBroker, "")
+	b.Identity = setup.Identity(l.Broker())
+	if _, err := b.LoadIdentity(); err != nil {
 		t.Error(err)
 	}
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {

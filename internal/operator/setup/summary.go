@@ -57,9 +57,9 @@ func (d *Directory) printFolders() {
 func keeperCommand(addr string) string {
 	port := portOf(addr)
 	if port == defaultKeeperPort {
-		return "dsvnode keeper"
+		return "dsvkeeper"
 	}
-	return fmt.Sprint("dsvnode keeper --listen :", port)
+	return fmt.Sprint("dsvkeeper --listen :", port)
 }
 
 // command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.

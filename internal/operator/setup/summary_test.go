@@ -28,7 +28,7 @@ func TestQuorumForNodes(t *testing.T) {
 }
 
 func TestAKeepersCommandNamesAnotherPort(t *testing.T) {
-	for addr, want := range map[string]string{"a:8410": "dsvnode keeper", "[::1]:9000": "dsvnode keeper --listen :9000"} {
+	for addr, want := range map[string]string{"a:8410": "dsvkeeper", "[::1]:9000": "dsvkeeper --listen :9000"} {
 		if got := keeperCommand(addr); got != want {
 			t.Errorf("%s: got %q", addr, got)
 		}

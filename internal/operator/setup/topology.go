@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/address"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
@@ -218,7 +219,7 @@ func checkHost(f *config.Faults, path, host string) {
 	switch {
 	case host == "":
 		f.Add(path, "is missing: use a name or an address")
-	case !config.IsHost(host):
+	case !address.IsHost(host):
 		f.Add(path, "%q must be a name or an address, without a port", host)
 	}
 }

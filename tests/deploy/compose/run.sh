@@ -54,7 +54,7 @@ mkdir -p "$work/module" "$work/cli-plugins"
 power_on
 
 echo "== the image"
-install -D -t "$work/out/usr/local/bin" bin/dsvnode bin/dsvctl
+install -D -t "$work/out/usr/local/bin" bin/dsv{node,keeper,ctl}
 tools/dist/notices.sh "$work/out/usr/share/doc/dsv"
 sed ':a; /\\$/ { N; s/\\\n//; ta }' Dockerfile | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
 changes=()

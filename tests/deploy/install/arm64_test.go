@@ -17,7 +17,7 @@ func TestArm64(t *testing.T) {
 	unpacked := unpack(t, onlyFile(t, dist, "dsv_*_linux_arm64.tar.gz"))
 
 	bin := t.TempDir()
-	for _, program := range []string{"dsvnode", "dsvctl"} {
+	for _, program := range []string{"dsvnode", "dsvkeeper", "dsvctl"} {
 		script := fmt.Sprintf("#!/bin/sh\nexec '%s' '%s' \"$@\"\n", qemu, filepath.Join(unpacked, program))
 		write(t, filepath.Join(bin, program), script)
 	}

@@ -47,7 +47,7 @@ func newGuideSite(t *testing.T) *site {
 	s := newSite(t)
 	bin, err := programs.Dir()
 	must(t, err)
-	s.run("install", "-D", "-t", s.path("programs"), filepath.Join(bin, "dsvctl"), filepath.Join(bin, "dsvnode"))
+	s.run("install", "-D", "-t", s.path("programs"), filepath.Join(bin, "dsvctl"), filepath.Join(bin, "dsvnode"), filepath.Join(bin, "dsvkeeper"))
 	write(t, s.path("workstation/dsv.deb"), "")
 	return s
 }

@@ -14,7 +14,7 @@ import (
 
 const vaultModule = "github.com/hashicorp/vault"
 
-// goList prints a template for each package that the two programs link.
+// goList prints a template for each package that the programs link.
 func goList(t *testing.T, format string) []string {
 	t.Helper()
 	return strings.Fields(shell{t: t, dir: checkout(t)}.run("go", "list", "-deps", "-f", format, "./cmd/..."))

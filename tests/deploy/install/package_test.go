@@ -71,7 +71,7 @@ func unpack(t *testing.T, archive string) string {
 func checkUnpacked(t *testing.T, bin, docs string) {
 	t.Helper()
 	var modules []string
-	for _, program := range []string{"dsvnode", "dsvctl"} {
+	for _, program := range []string{"dsvnode", "dsvkeeper", "dsvctl"} {
 		info, err := buildinfo.ReadFile(filepath.Join(bin, program))
 		must(t, err)
 		withGo(t, info.GoVersion).run(toolchainScript, "check")

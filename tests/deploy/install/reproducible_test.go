@@ -47,7 +47,7 @@ func TestCompilerIsReproducible(t *testing.T) {
 		sh := cloneOfHead(t, "022")
 		sh.env = append(env, "GOOS=linux", "GOARCH=arm64", "GOTOOLCHAIN="+sh.run(toolchainScript))
 		sh.run("tools/dist/build.sh", "bin")
-		return sh.run("sha256sum", "bin/dsvnode", "bin/dsvctl")
+		return sh.run("sha256sum", "bin/dsvnode", "bin/dsvkeeper", "bin/dsvctl")
 	}
 	if cached, fresh := build(), build("GOCACHE="+t.TempDir()); cached != fresh {
 		t.Errorf("with the shared cache, the programs are:\n%s\nand with an empty one:\n%s", cached, fresh)

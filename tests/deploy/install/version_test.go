@@ -19,10 +19,10 @@ func buildVersion(t *testing.T) string {
 	return version.Release + "+" + headCommit(t)[:12]
 }
 
-// checkVersion checks that both programs in the folder bin tell their release and their commit.
+// checkVersion checks that all programs in the folder bin tell their release and their commit.
 func checkVersion(t *testing.T, bin string) {
 	t.Helper()
-	for _, program := range []string{"dsvnode", "dsvctl"} {
+	for _, program := range []string{"dsvnode", "dsvkeeper", "dsvctl"} {
 		said := shell{t: t, dir: bin}.run(filepath.Join(bin, program), "version")
 		if want := buildVersion(t); !strings.Contains(said, " "+want) {
 			t.Errorf("%s version printed %q, want %s in it", program, said, want)

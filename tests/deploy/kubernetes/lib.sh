@@ -64,7 +64,7 @@ image() {
 # images makes that of DSV by the last lines of the Dockerfile, one with a shell, which also holds each pod open,
 # and that of an application.
 images() {
-	install -D -t "$work/out/usr/local/bin" "$repo/bin/dsvnode" "$repo/bin/dsvctl"
+	install -D -t "$work/out/usr/local/bin" "$repo"/bin/dsv{node,keeper,ctl}
 	sed ':a; /\\$/ { N; s/\\\n//; ta }' "$repo/Dockerfile" | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
 	# No public server can be reached from here. So an authority of this test joins those that the Dockerfile has installed.
 	grep -q "BEGIN CERTIFICATE" "$work/out/etc/ssl/certs/ca-certificates.crt"

@@ -56,7 +56,16 @@ upgrade() {
 	restarts '' dsvctl install --dir prod --package dsv.deb dsv-kafka.deb --dry-run
 	serving -once=false restarts "$all_processes" follow operate/upgrade.md '2. Upgrade the machines'
 	have_version dsv.deb
+	keepers_run /usr/bin/dsvkeeper
 	restarts '' follow operate/upgrade.md '2. Upgrade the machines'
+}
+
+# keepers_run PROGRAM expects that each keeper is a process of that file, and not of one that was replaced since.
+keepers_run() {
+	local host
+	for host in vault{1..3}; do
+		[ "$(on "$host" 'readlink /proc/$(systemctl show --value -p MainPID dsvkeeper)/exe')" = "$1" ]
+	done
 }
 
 # have_version PACKAGE expects that package on all machines, and nothing left of its upload.
@@ -93,6 +102,7 @@ roll_back() {
 	interrupt '] vault3: install dsv' dsvctl install --dir prod --package previous/dsv.deb >/dev/null
 	follow operate/upgrade.md 'Roll back'
 	have_version previous/dsv.deb
+	keepers_run /usr/bin/dsvnode
 	restarts '' follow operate/upgrade.md 'Roll back' >/dev/null
 	follow operate/upgrade.md '2. Upgrade the machines' >/dev/null
 	follow operate/upgrade.md 'Raise the format level'

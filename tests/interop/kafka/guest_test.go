@@ -28,6 +28,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/keys/keeper/daemon"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
@@ -103,13 +104,13 @@ func TestGuest(t *testing.T) {
 	others.deny(kadm.OpWrite)
 	says("no ACL allows Write on topic " + prefix + "prod.log")
 	for _, keeper := range o.Topology.Keepers.Keepers {
-		c := config.DefaultKeeperConfig()
+		c := daemon.DefaultConfig()
 		c.Listen, c.Identity = keeper.Addr, setup.Identity(lay.Keeper(keeper.Keeper))
-		id, err := c.Load()
+		id, err := c.LoadIdentity()
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := node.NewKeeper(id, c.Listen, "", slog.New(slog.DiscardHandler))
+		s, err := daemon.Listen(id, c.Listen, "", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

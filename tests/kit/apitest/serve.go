@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/api"
 	v1 "github.com/dsvault/dsv/internal/node/api/v1"
 )
@@ -67,7 +68,7 @@ func ServeGateway(t testing.TB, v *api.Gateway, change func(*api.Config)) *Node 
 	cfg := api.Config{
 		Protocols: []api.Protocol{v1.Protocol{}},
 		Checks:    func(string) []api.Check { return nil },
-		Metrics:   func(api.AddMetric) {},
+		Metrics:   func(metrics.Add) {},
 		State: func() (*api.Gateway, string) {
 			if reason := n.Sealed.Load(); reason != nil {
 				return nil, *reason

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Program returns the path of the cluster's dsvnode or dsvctl.
+// Program returns the path of one of the cluster's programs.
 func (c *Cluster) Program(name string) string {
 	return filepath.Join(c.opt.Bin, name)
 }

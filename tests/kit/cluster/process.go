@@ -44,7 +44,7 @@ func (p *Process) Start() error {
 	}
 	defer func() { _ = out.Close() }()
 	p.from, _ = out.Seek(0, io.SeekEnd)
-	cmd := exec.Command(p.path, p.args...)
+	cmd := p.command()
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.dir, out, out
 	cmd.Env = append(os.Environ(), p.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -63,7 +63,16 @@ func (p *Process) Start() error {
 	return nil
 }
 
-// Use makes later starts run the dsvnode of another folder.
+// command runs a keeper as dsvkeeper, in a release that has that program.
+func (p *Process) command() *exec.Cmd {
+	dsvkeeper := filepath.Join(filepath.Dir(p.path), "dsvkeeper")
+	if _, err := os.Stat(dsvkeeper); err == nil && p.args[0] == "keeper" {
+		return exec.Command(dsvkeeper, p.args[1:]...)
+	}
+	return exec.Command(p.path, p.args...)
+}
+
+// Use makes later starts run the programs of another folder.
 func (p *Process) Use(bin string) { p.path = filepath.Join(bin, "dsvnode") }
 
 // AddArgs adds arguments for later starts.

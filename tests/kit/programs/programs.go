@@ -1,4 +1,4 @@
-// Package programs builds dsvnode and dsvctl of the working tree for tests.
+// Package programs builds the programs of the working tree for tests.
 //
 // All test processes share one build in the ignored folder .build/programs, so the programs are linked only when
 // their sources have changed.
@@ -18,7 +18,7 @@ import (
 	"syscall"
 )
 
-// Dir returns a folder with up-to-date builds of dsvnode and dsvctl. The caller must not write into it.
+// Dir returns a folder with up-to-date builds of the programs. The caller must not write into it.
 var Dir = sync.OnceValues(func() (string, error) {
 	root, err := Root()
 	if err != nil {

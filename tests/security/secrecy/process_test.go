@@ -65,14 +65,16 @@ func TestNotDumpable(t *testing.T) {
 	if err := setup.Run(t.Context(), setup.Options{Dir: filepath.Join(dir, "c"), Topology: top, Offline: true}, new(bytes.Buffer)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "dsvnode"), must[[]byte](t)(os.ReadFile(h.Program("dsvnode"))), 0o700); err != nil {
-		t.Fatal(err)
+	for _, program := range []string{"dsvnode", "dsvkeeper"} {
+		if err := os.WriteFile(filepath.Join(dir, program), must[[]byte](t)(os.ReadFile(h.Program(program))), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
 	own(t, dir, cred)
 	lay := setup.Layout{Dir: filepath.Join(dir, "c")}
 	k := setup.Identity(lay.Keeper("k1"))
 	for what, args := range map[string][]string{
-		"a keeper": {filepath.Join(dir, "dsvnode"), "keeper", "--listen", "127.0.0.1:0", "--ca", k.CA, "--cert", k.Cert, "--key", k.Key},
+		"a keeper": {filepath.Join(dir, "dsvkeeper"), "--listen", "127.0.0.1:0", "--ca", k.CA, "--cert", k.Cert, "--key", k.Key},
 		"a node":   {filepath.Join(dir, "dsvnode"), "serve", "--config", lay.NodeConfig("n1")},
 	} {
 		cmd := as(t, cred, dir, args...)

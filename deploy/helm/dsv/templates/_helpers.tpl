@@ -26,3 +26,13 @@ because helm upgrade --reuse-values would keep the default of the release before
   {{- $image := .Values.image | default (index .Chart.Annotations "dsv/image") }}
   {{- required "image is missing: use the chart of a release, which names its image, or add --set image=NAME:TAG" $image }}
 {{- end }}
+
+{{- /*
+dsv.keeperCommand takes the root. Only an image of the chart's own release is sure to have dsvkeeper. A keeper whose
+program is missing would fail only at its next restart, which may be that of all keepers.
+*/}}
+{{- define "dsv.keeperCommand" }}
+  {{- $tag := printf ":v?%s(@|$)" (regexQuoteMeta .Chart.AppVersion) }}
+  {{- $ownRelease := or (not .Values.image) (regexMatch $tag (toString .Values.image)) }}
+  {{- ternary "[dsvkeeper]" "[dsvnode, keeper]" $ownRelease }}
+{{- end }}

@@ -139,7 +139,8 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 15
           {{- else }}
-          args: [keeper, --listen, ":{{ $m.ports.keeper }}"]
+          command: {{ include "dsv.keeperCommand" $ }}
+          args: [--listen, ":{{ $m.ports.keeper }}"]
           # It has no liveness probe, since each restart loses its shares.
           readinessProbe:
             tcpSocket: {port: keeper}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/api"
 	v1 "github.com/dsvault/dsv/internal/node/api/v1"
 	"github.com/dsvault/dsv/internal/node/gateway"
@@ -75,7 +76,7 @@ func FuzzRequest(f *testing.F) {
 	s := api.New(api.Config{State: func() (*api.Gateway, string) { return gw, "" }, Log: slog.New(slog.DiscardHandler),
 		Protocols: []api.Protocol{v1.Protocol{}},
 		Checks:    func(string) []api.Check { return nil },
-		Metrics:   func(api.AddMetric) {},
+		Metrics:   func(metrics.Add) {},
 		MaxValue:  1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {

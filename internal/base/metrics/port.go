@@ -1,11 +1,13 @@
-package api
+package metrics
 
 import (
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -17,27 +19,27 @@ import (
 // out.
 const maxScrapers = 16
 
-// ServeMetrics serves /metrics and /livez on l, for a process that has no API. It speaks plain HTTP and asks for no
-// token, so metrics must add nothing that is confidential. The returned function closes l and all connections.
-func ServeMetrics(l net.Listener, metrics func(AddMetric), log *slog.Logger) (stop func()) {
+// Serve serves /metrics and /livez on l, for a process that has no API. It speaks plain HTTP and asks for no
+// token, so report must add nothing that is confidential. The returned function closes l and all connections.
+func Serve(l net.Listener, report func(Add), log *slog.Logger) (stop func()) {
 	runtime := prometheus.NewRegistry()
-	runtime.MustRegister(runtimeCollector())
+	runtime.MustRegister(Runtime())
 	mux := http.NewServeMux() // GET also matches HEAD.
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		own := prometheus.NewRegistry()
-		metrics(addTo(own))
+		report(To(own))
 		options := promhttp.HandlerOpts{DisableCompression: true} // A compressor takes a megabyte.
 		promhttp.HandlerFor(prometheus.Gatherers{runtime, own}, options).ServeHTTP(w, r)
 	})
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(livezBody) })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 
 	var conns limit.Conns
 	server := &http.Server{
 		Handler:        mux,
-		ReadTimeout:    readHeaderTimeout,
-		WriteTimeout:   writeTimeout,
-		IdleTimeout:    idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes,
+		ReadTimeout:    5 * time.Second,
+		WriteTimeout:   time.Minute,
+		IdleTimeout:    2 * time.Minute,
+		MaxHeaderBytes: 4 << 10,
 		ErrorLog:       slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		ConnState: func(conn net.Conn, state http.ConnState) {
 			switch state {

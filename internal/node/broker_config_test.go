@@ -6,30 +6,19 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/tests/kit/configtest"
 )
 
-func TestOtherConfigs(t *testing.T) {
+func TestBrokerConfig(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := identity.NewCA("prod", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	files := configtest.Issue(t, ca, dir, identity.RoleKeeper, "k1")
-	k := config.DefaultKeeperConfig()
-	k.Identity = files
-	if _, err := k.Load(); err != nil {
-		t.Error(err)
-	}
-	k.Listen, k.Telemetry.LogLevel, k.Identity.CA = "nowhere", "loud", ""
-	_, err = k.Load()
-	if got := configtest.Listed(t, err); len(got) != 3 {
-		t.Errorf("three faults, got %q", got)
-	}
-	b := config.DefaultBrokerConfig()
-	b.DataDir, b.TLS = "x", identity.Files{}
+	b := DefaultBrokerConfig()
+	b.DataDir, b.Identity = "x", identity.Files{}
 	if _, err := b.Load(); err != nil || !filepath.IsAbs(b.DataDir) {
 		t.Errorf("plain on loopback: %v, %q", err, b.DataDir)
 	}
@@ -37,8 +26,18 @@ func TestOtherConfigs(t *testing.T) {
 	if _, err := b.Load(); err == nil || !strings.Contains(err.Error(), "listens on loopback only") {
 		t.Errorf("plain TCP to the world: %v", err)
 	}
-	b.TLS = files
+	b.Identity = files
 	if _, err := b.Load(); err == nil || !strings.Contains(err.Error(), "use that of a broker") {
 		t.Errorf("a keeper's certificate for a broker: %v", err)
 	}
+}
+
+func TestBrokerRefusesOldDirectory(t *testing.T) {
+	dir := configtest.OldDirectory(t)
+	c := DefaultBrokerConfig()
+	c.DataDir = filepath.Join(dir, "broker-data")
+	configtest.RefusesOld(t, dir, func() error {
+		_, err := c.Load()
+		return err
+	})
 }
