@@ -60,7 +60,7 @@ func TestFolderWithoutStore(t *testing.T) {
 				peer, err := identity.PeerID(cs)
 				return peer.NodeID(), err
 			}})
-		peers := peer.NewPeers("n2")
+		peers := peer.NewPeers(peer.Config{Self: "n2"})
 		peers.SetPool(p)
 		peers.SetLocal(&peer.Local{Partitions: c.Node("n2").Replica().Partitions}) // it tells how large an answer may be; the pool asks f
 		p.Start(t.Context())

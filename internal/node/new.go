@@ -33,7 +33,6 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		logger:      env.Logger.With("node", cfg.Node.ID),
 		incarnation: dsv.NewIncarnation(),
 		creds:       creds,
-		peers:       peer.NewPeers(cfg.Node.ID),
 		ready:       make(chan struct{}),
 	}
 	n.failed, n.setCause = context.WithCancelCause(context.Background())
@@ -41,7 +40,6 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 		n.logger.Warn(warning)
 	}
 	n.seal.set("the node is starting")
-	n.peers.Describe = n.describe
 	n.dir = &dataDir{
 		path:    cfg.Node.DataDir,
 		memory:  env.Memory,
@@ -63,8 +61,7 @@ func New(cfg config.Config, env Environment) (*Node, error) {
 	n.custodians.gate.OnShare = n.auditUnseal
 	n.custodians.gate.Roster = n.roster
 	n.audit = n.newAudit()
-	n.peers.Audit = n.audit
-	n.peers.Tracer = env.Tracer
+	n.peers = peer.NewPeers(peer.Config{Self: cfg.Node.ID, Describe: n.describe, Audit: n.audit, Tracer: env.Tracer})
 	n.members = &membership{self: cfg.Node.ID, initial: cfg.Members, changed: n.useMembers}
 	n.monitor = &peerMonitor{members: n.members, peers: n.peers, alarms: &n.alarms}
 	n.follower = &logFollower{

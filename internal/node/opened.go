@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gateway"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/status"
@@ -29,6 +30,7 @@ type openedParts struct {
 	log        *commitlog.Log
 	rep        *replica.Replica
 	logins     *login.Service
+	holder     *holder.Holder
 	runner     *txn.Runner
 	repair     *repair.Repairer
 	status     *status.Reporter
@@ -47,6 +49,9 @@ func (n *Node) Reporter() *status.Reporter { return n.partsOrEmpty().status }
 
 // Logins returns the service for passes and child tokens, or nil before Ready. It is for tests.
 func (n *Node) Logins() *login.Service { return n.partsOrEmpty().logins }
+
+// Holder returns the part that decides who gets or stages a shard, or nil before the store is open. It is for tests.
+func (n *Node) Holder() *holder.Holder { return n.partsOrEmpty().holder }
 
 // Replica returns this node's copy of the data, nil before the store is open.
 func (n *Node) Replica() *replica.Replica { return n.partsOrEmpty().rep }

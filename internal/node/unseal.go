@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -129,16 +130,17 @@ func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts
 	}
 	o.rep.Health.Register(o.detectDatabaseUnreachable, health.DatabaseUnreachable)
 	n.source.Store(n.replicaSource(source, o.rep))
+	n.openGateway(o)
 	n.peers.SetLocal(&peer.Local{
-		Member:     o.rep.Member,
-		Database:   o.rep.Database,
 		Partitions: o.rep.Partitions,
-		Shards:     o.rep.Shards,
 		Identity:   o.rep.Identity,
 		Inspector:  o.rep.Inspector,
 		Recent:     o.rep.Recent,
+		Origins:    o.rep.Origins,
+		Holder:     o.holder,
+		Logins:     o.logins,
+		Repair:     o.repair.RepairForRead,
 	})
-	n.openGateway(o)
 	n.opened.Store(o)
 	return o, generation, nil
 }
@@ -182,9 +184,22 @@ func (n *Node) openReplica(ctx context.Context, o *openedParts) error {
 	return n.dir.retryWhileFull(ctx, read)
 }
 
-// openGateway creates the gateway on top of o's replica, and what the gateway calls: the transaction runner, the
-// repairer and the status reporter.
+// openGateway creates the gateway on top of o's replica, and what the gateway calls: the holder, the transaction
+// runner, the repairer and the status reporter.
 func (n *Node) openGateway(o *openedParts) {
+	o.holder = holder.New(holder.Config{
+		Member:     o.rep.Member,
+		Log:        o.rep.Log,
+		Health:     o.rep.Health,
+		Database:   o.rep.Database,
+		Partitions: o.rep.Partitions,
+		Identity:   o.rep.Identity,
+		Shards:     o.rep.Shards,
+		Stager:     o.rep.Stager,
+		Repairs:    o.rep.Repairs,
+		Logins:     o.logins,
+		Audit:      n.audit,
+	})
 	o.runner = txn.New(txn.Config{
 		Member:     o.rep.Member,
 		Log:        o.rep.Log,
@@ -204,6 +219,7 @@ func (n *Node) openGateway(o *openedParts) {
 		Database:      o.rep.Database,
 		Partitions:    o.rep.Partitions,
 		Shards:        o.rep.Shards,
+		Repairs:       o.rep.Repairs,
 		Inspector:     o.rep.Inspector,
 		Peers:         n.peers,
 		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
@@ -238,6 +254,7 @@ func (n *Node) openGateway(o *openedParts) {
 		Clock:          o.rep.Clock,
 		Settings:       o.rep.Settings,
 		Peers:          n.peers,
+		Holder:         o.holder,
 		Runner:         o.runner,
 		Repair:         o.repair,
 		Logins:         o.logins,

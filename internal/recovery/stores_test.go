@@ -107,7 +107,7 @@ func TestHelpHasALimit(t *testing.T) {
 		for range peer.MaxMissingShards {
 			q.Missing = append(q.Missing, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		}
-		parts, err := c.Nodes[0].Rep.Shards.HelpRepair(ctx, "n5", q)
+		parts, err := c.Nodes[0].Holder.HelpRepair(ctx, "n5", q)
 		size := 0
 		for _, p := range parts {
 			size += len(p.GetPart())
@@ -140,7 +140,7 @@ func TestLearnerTriesAgain(t *testing.T) {
 		c.Nodes[3].Repair.Start()
 		c.Nodes[4].Repair.Start()
 		time.Sleep(20 * time.Second)
-		if h, _, _ := learner.Rep.Shards.Missing(0, nil, 9); len(h) > 0 {
+		if h, _, _ := learner.Rep.Repairs.Missing(0, nil, 9); len(h) > 0 {
 			t.Errorf("others whole %v %v; the learner tries in %v", c.Nodes[3].Rep.Freshness.InSync(), c.Nodes[4].Rep.Freshness.InSync(), time.Until(h[0].Due))
 		}
 	})

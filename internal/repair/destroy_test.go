@@ -14,7 +14,7 @@ func TestADestroyMustNameTheLastVersion(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[1], "K", "old")
 		prepare := func(unbounded bool) error {
-			_, err := c.Nodes[1].Rep.Shards.Prepare(ctx, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true, Unbounded: unbounded}).PrepareRequest(1))
+			_, err := c.Nodes[1].Holder.Prepare(ctx, c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true, Unbounded: unbounded}).PrepareRequest(1))
 			return err
 		}
 		c.Must(prepare(false))

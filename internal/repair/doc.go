@@ -17,5 +17,5 @@
 //     requests.go limits the requests.
 //
 // Start reading at Repairer.loop, and follow it to Repairer.repairGroup, which chooses the helpers. The helper's side
-// is replica.Shards.HelpRepair.
+// is holder.Holder.HelpRepair.
 package repair

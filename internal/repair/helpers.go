@@ -122,7 +122,7 @@ func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	if len(hopeless) > 0 {
-		if err := r.shards.Postpone(ctx, wait, hopeless...); err != nil {
+		if err := r.repairs.Postpone(ctx, wait, hopeless...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}

@@ -31,7 +31,7 @@ func TestHelperWithoutSecret(t *testing.T) {
 		n := c.Nodes[asked(c, 2)[1]]
 		c.Nodes[0].Applied(0, c.Append(0, &metapb.Record{Body: &metapb.Record_Join{Join: joinWithout(c, n)}}))
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(c.Nodes[0].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		all(t, c, 1)
 	})
 }
@@ -71,10 +71,10 @@ func TestShardsOfAnotherSplit(t *testing.T) {
 		}
 		settle(c)
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(c.Nodes[0].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		if stored > 0 {
 			lose(c, versionSet(c, "A", 1), 0)
-			c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("A"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("A"), Version: 1}))
 		}
 		all(t, c, 1)
 	})
@@ -147,7 +147,7 @@ func TestHelperLiesThenLacks(t *testing.T) {
 		})
 		n := c.Nodes[0]
 		lose(c, versionSet(c, "K", 1), 0)
-		c.Must(n.Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+		c.Must(n.Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 		time.Sleep(time.Minute)
 		if h := n.Rep.Inspector.Stats().Missing; h > 0 {
 			t.Errorf("%d missing shards; the liar was asked %d times", h, calls.Load())

@@ -35,7 +35,7 @@ func TestAHolderAndItsLearnerCopyTheirShard(t *testing.T) {
 			t.Fatal("the learner has no shard")
 		}
 		lose(c, set, 0)
-		c.Must(old.Rep.Shards.NoteMissing(ctx, lost))
+		c.Must(old.Rep.Repairs.NoteMissing(ctx, lost))
 		if time.Sleep(time.Minute); old.Rep.Inspector.Stats().Missing != 0 || log.given.Load() {
 			t.Errorf("the holder has %d missing shards; named as lost: %v", old.Rep.Inspector.Stats().Missing, log.given.Load())
 		}
@@ -43,7 +43,7 @@ func TestAHolderAndItsLearnerCopyTheirShard(t *testing.T) {
 		for _, from := range []*core.Node{old, learner} {
 			for i := range 8 {
 				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.Identity.ID()}
-				parts, _ := from.Rep.Shards.HelpRepair(ctx, other.ID, replica.RepairRequest{Rank: ranks[i>>2], Stores: stores, Missing: []state.ShardRef{lost}})
+				parts, _ := from.Holder.HelpRepair(ctx, other.ID, replica.RepairRequest{Rank: ranks[i>>2], Stores: stores, Missing: []state.ShardRef{lost}})
 				if slices.ContainsFunc(parts, func(p *replica.RepairPart) bool { return len(p.GetPart()) > 0 }) {
 					t.Errorf("question %d: %s gives its shard to another rank", i, from.ID)
 				}
@@ -89,7 +89,7 @@ func TestAHolderAndItsLearnerCountOnce(t *testing.T) {
 		c.ActivateConfig(next, commitlog.Control, 0)
 		time.Sleep(20 * time.Second)
 		lose(c, versionSet(c, "K", w.Version), 2)
-		c.Must(c.Nodes[2].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
+		c.Must(c.Nodes[2].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
 		if time.Sleep(time.Minute); c.Nodes[2].Rep.Inspector.Stats().Missing != 1 {
 			t.Error("it has no missing shard")
 		}

@@ -20,7 +20,7 @@ func TestAFalsePaddedSizeIsRefused(t *testing.T) {
 		m.Ops[0].PaddedSize++
 		b, _ := proto.Marshal(m)
 		q.Prepare = meta.DecodePrepare(b)
-		if _, err := c.Nodes[1].Rep.Shards.Prepare(ctx, q); err == nil || dsv.AsError(err).Field != "padded_size" {
+		if _, err := c.Nodes[1].Holder.Prepare(ctx, q); err == nil || dsv.AsError(err).Field != "padded_size" {
 			t.Error(err)
 		}
 	})

@@ -142,7 +142,7 @@ func putAll(c *core.Cluster, keys []string, value string) {
 func loseKnowingly(c *core.Cluster, i int, keys []string, version uint64) {
 	for _, key := range keys {
 		lose(c, versionSet(c, key, version), i)
-		c.Must(c.Nodes[i].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path(key), Version: version}))
+		c.Must(c.Nodes[i].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path(key), Version: version}))
 	}
 }
 

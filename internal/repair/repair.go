@@ -26,10 +26,11 @@ type Config struct {
 	Database   *replica.Database
 	Partitions *replica.Partitions
 	Shards     *replica.Shards
+	Repairs    *replica.Repairs
 	Inspector  *replica.Inspector
 
-	Peers         *peer.Peers // New sets Peers.Repair
-	TriggerBuffer int         // see the package comment
+	Peers         *peer.Peers
+	TriggerBuffer int // see the package comment
 	Logger        *slog.Logger
 }
 
@@ -41,6 +42,7 @@ type Repairer struct {
 	db         *replica.Database
 	partitions *replica.Partitions
 	shards     *replica.Shards
+	repairs    *replica.Repairs
 	inspector  *replica.Inspector
 
 	tasks     *replica.Tasks
@@ -76,6 +78,7 @@ func New(cfg Config) *Repairer {
 		db:         cfg.Database,
 		partitions: cfg.Partitions,
 		shards:     cfg.Shards,
+		repairs:    cfg.Repairs,
 		inspector:  cfg.Inspector,
 
 		cfg:       cfg,
@@ -85,7 +88,6 @@ func New(cfg Config) *Repairer {
 	}
 	r.unreadable = make([]atomic.Pointer[unreadableShards], r.partitions.Count())
 	r.requests = requests{tasks: r.tasks, send: cfg.Peers.RequestRepair, queues: map[dsv.NodeID]*queue{}}
-	cfg.Peers.Repair = r.repairForRead
 	return r
 }
 
@@ -95,8 +97,8 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
 
-// repairForRead repairs this node's shard of one version on behalf of a read, if that shard is missing.
-func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error {
+// RepairForRead repairs this node's shard of one version on behalf of a read, if that shard is missing.
+func (r *Repairer) RepairForRead(ctx context.Context, ref state.ShardRef) error {
 	select {
 	case r.readSlots <- struct{}{}:
 		defer func() { <-r.readSlots }()
@@ -111,7 +113,7 @@ func (r *Repairer) repairForRead(ctx context.Context, ref state.ShardRef) error 
 }
 
 func (r *Repairer) repairIfDue(ctx context.Context, ref state.ShardRef) error {
-	m, ok, err := r.shards.DueForRepair(ref)
+	m, ok, err := r.repairs.DueForRepair(ref)
 	if err != nil || !ok {
 		return err
 	}

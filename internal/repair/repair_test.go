@@ -237,13 +237,13 @@ func TestWhatIsLostForGood(t *testing.T) {
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
 		c.Must(c.Nodes[1].Rep.Shards.StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
-			missing, _, err := n.Rep.Shards.Missing(0, nil, 10)
+			missing, _, err := n.Rep.Repairs.Missing(0, nil, 10)
 			c.Must(err)
 			for _, h := range missing {
 				if wait := time.Until(h.Due); wait < 23*time.Hour || wait > 24*time.Hour {
 					t.Errorf("%s asks again in %v", n.ID, wait)
 				}
-				c.Must(n.Rep.Shards.Postpone(ctx, 0, h))
+				c.Must(n.Rep.Repairs.Postpone(ctx, 0, h))
 			}
 		}
 		all(t, c, 2)
@@ -276,7 +276,7 @@ func TestLyingHelper(t *testing.T) {
 			})
 			for range 2 {
 				lose(c, versionSet(c, "K", 1), 0)
-				c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(c.Nodes[0].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 				time.Sleep(5 * time.Second)
 				all(t, c, 1)
 			}
@@ -295,7 +295,7 @@ func TestManyHolders(t *testing.T) {
 		for i, n := range c.Nodes {
 			if n.Rank(path("K").NS) < 4 {
 				lose(c, versionSet(c, "K", 1), i)
-				c.Must(n.Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(n.Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			}
 		}
 		all(t, c, 1)
@@ -315,7 +315,7 @@ func TestSilentHelper(t *testing.T) {
 		})
 		for _, limit := range []time.Duration{time.Minute, 2 * time.Second} { // once it is known, it costs no time
 			lose(c, versionSet(c, "K", 1), 0)
-			c.Must(c.Nodes[0].Rep.Shards.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.Repairs.NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			began := time.Now()
 			all(t, c, 1)
 			if d := time.Since(began); d > limit {

@@ -83,7 +83,7 @@ const concurrentPages = 2
 // scanAll scans all partitions. It returns how many due shards it found, and how many it repaired.
 func (r *Repairer) scanAll() (found, repaired int) {
 	var f, m atomic.Int64
-	r.shards.RescanDue(func() (first replica.FirstDue) {
+	r.repairs.RescanDue(func() (first replica.FirstDue) {
 		byPartition := make([]replica.FirstDue, r.partitions.Count())
 		var group errgroup.Group
 		group.SetLimit(concurrentPages)
@@ -110,7 +110,7 @@ func (r *Repairer) scan(p dsv.Partition, found, repaired *atomic.Int64) (first r
 	var pages errgroup.Group
 	pages.SetLimit(max(1, concurrentPages/r.partitions.Count()))
 	for {
-		page, next, err := r.shards.Missing(p, after, pageSize)
+		page, next, err := r.repairs.Missing(p, after, pageSize)
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
 			found.Add(1)

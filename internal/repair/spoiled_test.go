@@ -77,7 +77,7 @@ func spoiled(c *core.Cluster, of *core.Node) *core.ManualTxn {
 func nextRepairIn(t *testing.T, n *core.Node) time.Duration {
 	t.Helper()
 	time.Sleep(time.Minute)
-	missing, _, err := n.Rep.Shards.Missing(0, nil, 10)
+	missing, _, err := n.Rep.Repairs.Missing(0, nil, 10)
 	if err != nil || len(missing) != 1 {
 		t.Fatalf("%d missing shards, %v", len(missing), err)
 	}

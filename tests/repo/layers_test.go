@@ -87,8 +87,16 @@ var rules = []rule{
 		from: []string{"internal/node/api"},
 		never: []string{
 			"internal/commitlog", "internal/keys/keeper", "internal/meta", "internal/shard", "internal/store",
-			"internal/node/gossip", "internal/node/peer", "internal/node/replica", "internal/node/txn",
+			"internal/node/gossip", "internal/node/holder", "internal/node/peer", "internal/node/replica", "internal/node/txn",
 		},
+	},
+	{
+		why:  "a holder decides by its own replica, and asks no other node",
+		from: []string{"internal/node/holder"}, never: []string{"internal/node/peer"}, transitive: true,
+	},
+	{
+		why:  "the transport reads no row and no setting",
+		from: []string{"internal/node/peer"}, never: []string{"internal/access/control", "internal/store$"},
 	},
 	{
 		why:  "only the package that assembles a node handles its root key, its gossip and the kind of its store",
@@ -192,6 +200,8 @@ func TestLayersCanFail(t *testing.T) {
 		{"internal/node/new", "internal/operator/setup"},
 		{"internal/node/api/v1", "internal/meta/metapb"},
 		{"internal/node/peer", "internal/keys/keeper"},
+		{"internal/node/holder", "internal/node/login", "internal/node/peer"},
+		{"internal/node/peer", "internal/store"},
 		{"internal/repair", "internal/access/auth"},
 		{"internal/access/auth", "internal/store"},
 		{"internal/meta", "internal/store/badger"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
@@ -32,7 +33,8 @@ func (w *world) wantProtected(when string, prefixes ...string) {
 	w.t.Helper()
 	for _, s := range w.nodes {
 		for _, prefix := range prefixes {
-			_, err := s.replica().Shards.Fetch(context.Background(), replica.FetchRequest{Path: core.Path(prefix, "K"), ShardOnly: true})
+			q := replica.FetchRequest{Path: core.Path(prefix, "K"), ShardOnly: true}
+			_, err := s.get().Holder().FetchOwn(context.Background(), q, audit.Caller{})
 			if dsv.CodeOf(err) != dsv.CodeProtected {
 				w.t.Errorf("%s, %s answers about %s: %v", when, s.id, prefix, err)
 			}

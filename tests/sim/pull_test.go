@@ -173,7 +173,7 @@ func TestAPulledChangeArrivesAtOnce(t *testing.T) {
 			time.Sleep(317 * time.Millisecond)
 			w.put(0, simPath("K1"), fmt.Sprint(i))
 			time.Sleep(50 * time.Millisecond) // A round trip and a half fit in.
-			if got := w.nodes[4].replica().Shards.LastVersion(simPath("K1")); got != uint64(i+1) {
+			if got := w.nodes[4].replica().Database.LastVersion(simPath("K1")); got != uint64(i+1) {
 				w.t.Fatalf("it has version %d, want %d", got, i+1)
 			}
 		}
@@ -248,7 +248,7 @@ func TestNodesConvergeWhenKafkaDies(t *testing.T) {
 			w.cutLog()
 			time.Sleep(3 * time.Second)
 			for _, s := range w.nodes[ahead:] {
-				if has := s.replica().Shards.LastVersion(simPath("K1")) == 1; has != (ahead == 3) {
+				if has := s.replica().Database.LastVersion(simPath("K1")) == 1; has != (ahead == 3) {
 					w.t.Errorf("%d nodes have the write, and %s has it: %v", ahead, s.id, has)
 				}
 			}

@@ -12,7 +12,7 @@ import (
 // attachmentGuard decides whether a caller may read a rotation record. Such a record contains the passwords of the
 // secret that it is attached to, so the caller must be allowed to read that secret too. Holders check this again.
 type attachmentGuard struct {
-	shards  *replica.Shards
+	db      *replica.Database
 	session *Session
 }
 
@@ -21,7 +21,7 @@ func (g attachmentGuard) secretOf(tx store.Txn, m match) (dsv.Path, bool, error)
 	if !m.version.Labeled || m.err != nil {
 		return dsv.Path{}, false, nil
 	}
-	return g.shards.AttachedTo(tx, m.version.Path)
+	return g.db.AttachedTo(tx, m.version.Path)
 }
 
 // authorize refuses the value of a match that is attached to a secret which the caller may not read.

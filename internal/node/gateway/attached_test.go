@@ -114,7 +114,7 @@ func TestHoldersCheckAnAttachmentThemselves(t *testing.T) {
 				}
 			}
 		}
-		if _, isAttached, err := c.Nodes[1].Rep.Shards.AttachedTo(nil, guarded); isAttached || err != nil {
+		if _, isAttached, err := c.Nodes[1].Rep.Database.AttachedTo(nil, guarded); isAttached || err != nil {
 			t.Errorf("an ordinary secret, which must need no store: %t, %v", isAttached, err)
 		}
 		wantShards(c.Token, 4)

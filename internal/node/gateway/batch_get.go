@@ -99,7 +99,7 @@ func (b *snapshotRead) lookUp(tx store.Txn, queries []ReadQuery) error {
 		o := dsv.ReadOptions{Version: q.Version, At: q.At}
 		m, err := sec.versionLookup(b.session, path, o)(tx)
 		if err == nil && q.Value {
-			err = attachmentGuard{sec.shards, b.session}.authorize(tx, m)
+			err = attachmentGuard{sec.db, b.session}.authorize(tx, m)
 		}
 		if err != nil {
 			return err

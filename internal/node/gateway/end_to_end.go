@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
@@ -54,6 +55,7 @@ type EndToEnd struct {
 	secrets      *Secrets
 	logins       *Logins
 	loginService *login.Service
+	holder       *holder.Holder
 	runner       *txn.Runner
 	repair       *repair.Repairer
 	timeout      time.Duration // of one request
@@ -75,14 +77,15 @@ func newEndToEnd(cfg Config, authn *Authenticator, secrets *Secrets, logins *Log
 		secrets:      secrets,
 		logins:       logins,
 		loginService: cfg.Logins,
+		holder:       cfg.Holder,
 		runner:       cfg.Runner,
 		repair:       cfg.Repair,
 		timeout:      cfg.Timeout,
 	}
 }
 
-// Authenticate is [Server.Authenticate] for an end-to-end client. If it refuses a genuine token, it names the token in the
-// request's audit record.
+// Authenticate is [Authenticator.Authenticate] for an end-to-end client. If it refuses a genuine token, it names the
+// token in the request's audit record.
 func (e *EndToEnd) Authenticate(ctx context.Context, d *EndToEndRequest, recorder *audit.Recorder) (*Session, error) {
 	if d.Snapshot == nil {
 		d.ConfigSum = e.partitions.Config().Sum

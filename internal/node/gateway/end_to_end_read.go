@@ -157,7 +157,7 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 			if matches[i], err = find(tx); err != nil {
 				break
 			}
-			secret, isAttached, err := attachmentGuard{h.server.shards, h.session}.secretOf(tx, matches[i])
+			secret, isAttached, err := attachmentGuard{h.server.db, h.session}.secretOf(tx, matches[i])
 			if err != nil {
 				return match{}, err
 			}
@@ -189,7 +189,7 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 	}
 	for _, p := range attached {
 		if err == nil {
-			err = attachmentGuard{h.server.shards, now}.authorizeAttached(p.record, p.secret)
+			err = attachmentGuard{h.server.db, now}.authorizeAttached(p.record, p.secret)
 		}
 	}
 	return matches, err
@@ -220,7 +220,7 @@ func (h Holder) buildItem(path dsv.Path, q e2e.Read, index int, m match) (e2e.It
 	if !q.Current {
 		return item, nil
 	}
-	inherited, err := h.server.shards.InheritedLimits(path.NS)
+	inherited, err := h.server.db.InheritedLimits(path.NS)
 	item.Current = new(request.CurrentOf(m.version, inherited))
 	return item, err
 }
@@ -284,7 +284,7 @@ func (h Holder) triggerRepair(items []e2e.Item, matches []match, shards [][]byte
 // fetchShards reads the small shards in one batch, and each other one by itself.
 func (h Holder) fetchShards(ctx context.Context, items []e2e.Item, matches []match) ([][]byte, error) {
 	shards := make([][]byte, len(items))
-	batch := replica.FetchRequest{ShardOnly: true, EndToEnd: true}
+	batch := replica.FetchRequest{ShardOnly: true}
 	var indexes []int
 	for i, m := range matches {
 		switch v := m.version; {
@@ -294,8 +294,8 @@ func (h Holder) fetchShards(ctx context.Context, items []e2e.Item, matches []mat
 			batch.Batch = append(batch.Batch, state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet})
 			indexes = append(indexes, i)
 		default:
-			single := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, ShardOnly: true, Next: math.MaxInt64, EndToEnd: true}
-			answer, err := h.server.shards.Fetch(ctx, single)
+			single := replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, ShardOnly: true, Next: math.MaxInt64}
+			answer, err := h.server.holder.FetchEndToEnd(ctx, single)
 			if err != nil {
 				return shards, err
 			}
@@ -305,7 +305,7 @@ func (h Holder) fetchShards(ctx context.Context, items []e2e.Item, matches []mat
 	if len(indexes) == 0 {
 		return shards, nil
 	}
-	answer, err := h.server.shards.Fetch(ctx, batch)
+	answer, err := h.server.holder.FetchEndToEnd(ctx, batch)
 	for i, b := range answer.Batch {
 		shards[indexes[i]] = b
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
 	"github.com/dsvault/dsv/internal/protocol/e2e"
@@ -137,7 +137,7 @@ func (h Holder) Prepare(ctx context.Context, q e2e.Prepare, prepare []byte, shar
 		return nil, err
 	}
 	h.session.Recorder.OmitSuccess()
-	return h.server.shards.Prepare(ctx, replica.PrepareRequest{
+	return h.server.holder.Prepare(ctx, replica.PrepareRequest{
 		Prepare:  p,
 		From:     dsv.NodeID(p.Msg.GetGateway()),
 		Shards:   shards,
@@ -154,14 +154,14 @@ func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error
 		return nil, errBusy
 	}
 	defer unlock()
-	p, err := h.server.shards.DecodePrepare(bytes.Clone(b)) // The request's body gets wiped.
+	p, err := h.server.partitions.DecodePrepare(bytes.Clone(b)) // The request's body gets wiped.
 	if err != nil {
 		return nil, err
 	}
 	if p.Msg.GetCaller() != h.session.Caller.ID || p.Msg.GetCallerName() != h.session.Signer.Chain.LoginName() {
 		return nil, dsv.Invalid("caller", "is not who has connected")
 	}
-	return p, peer.AllowPrepare(h.session.Caller, p)
+	return p, holder.AllowPrepare(h.session.Caller, p)
 }
 
 // checkOps makes those checks of a gateway that neither a holder nor the log repeats.

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -35,6 +36,7 @@ type Config struct {
 	Settings   *replica.Settings
 
 	Peers   *peer.Peers
+	Holder  *holder.Holder
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
 	Logins  *login.Service

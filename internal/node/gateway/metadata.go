@@ -102,7 +102,7 @@ func (sec *Secrets) limitTTL(v meta.Version) int64 {
 	if v.Expires == 0 || len(v.Intervals) == 0 {
 		return 0
 	}
-	inherited, _ := sec.shards.InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
+	inherited, _ := sec.db.InheritedLimits(v.Path.NS) // Without them, the expiry counts as the writer's own.
 	ttl := int64(meta.CombineLimits(v.Limits, inherited).GetTtlS())
 	if v.Expires != max(v.Intervals[len(v.Intervals)-1].From, v.Renewed)+ttl*dsv.MicrosPerSecond {
 		return 0

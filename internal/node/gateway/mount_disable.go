@@ -103,7 +103,7 @@ func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Names
 		}
 		for _, name := range page.Namespaces {
 			ns, _ := dsv.ParseNamespace(name) // It comes from the store.
-			if err := t.shards.CheckUnlocked(ns); err != nil {
+			if err := t.db.CheckUnlocked(ns); err != nil {
 				return err
 			}
 			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {

@@ -22,7 +22,6 @@ type MountTable struct {
 	health     *health.Monitor
 	db         *replica.Database
 	partitions *replica.Partitions
-	shards     *replica.Shards
 	freshness  *replica.Freshness
 
 	peers   *peer.Peers
@@ -60,7 +59,6 @@ func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 		health:     cfg.Health,
 		db:         cfg.Database,
 		partitions: cfg.Partitions,
-		shards:     cfg.Shards,
 		freshness:  cfg.Freshness,
 
 		peers:   cfg.Peers,

@@ -105,7 +105,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 			t.Fatal("the control topic does not lag")
 		}
 		for _, q := range []replica.FetchRequest{
-			{Path: guarded}, {Path: guarded, ShardOnly: true}, {Path: guarded, Mounts: true}, {Path: guarded, EndToEnd: true}, {Path: path("K")},
+			{Path: guarded}, {Path: guarded, ShardOnly: true}, {Path: guarded, Mounts: true}, {Path: path("K")},
 		} {
 			if got := shardsFor(c.Token, q); got != 0 {
 				t.Errorf("%d holders give their shard for %+v", got, q)
@@ -116,7 +116,7 @@ func TestHoldersGiveNoNodeAProtectedShard(t *testing.T) {
 
 func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		shards := c.Nodes[1].Rep.Shards
+		holder := c.Nodes[1].Holder
 		c.DelayLog(1, 100*time.Millisecond)
 		c.Protect("app/pay")
 		early := c.Begin("app/pay", create("K", "v"))
@@ -127,7 +127,7 @@ func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 			t.Errorf("a stage that overtakes its CONFIG: %v", err)
 		}
 		c.Begin("app", create("W", "v")).PrepareAt(1) // Unlike a group, this waits until the others know the CONFIG.
-		acks, err := shards.PrepareGroup(ctx, []replica.PrepareRequest{early.PrepareRequest(1), c.Begin("app", create("G", "v")).PrepareRequest(1)})
+		acks, err := holder.PrepareGroup(ctx, []replica.PrepareRequest{early.PrepareRequest(1), c.Begin("app", create("G", "v")).PrepareRequest(1)})
 		if err != nil || acks[0] != nil || acks[1] == nil {
 			t.Errorf("a group: %v, %v", acks, err)
 		}
@@ -159,7 +159,7 @@ func TestHoldersPrepareOnlyOnTheCallersSide(t *testing.T) {
 					encoded, _ := proto.Marshal(q.Msg)
 					q.Prepare = meta.DecodePrepare(encoded)
 				}
-				if _, err := shards.Prepare(ctx, q); dsv.CodeOf(err) != want {
+				if _, err := holder.Prepare(ctx, q); dsv.CodeOf(err) != want {
 					t.Errorf("%s, end-to-end %v: %v, want %q", row.what, endToEnd, err, want)
 				}
 			}

@@ -52,7 +52,7 @@ func (sec *Secrets) rotationRecordOf(secret dsv.Path) (record dsv.Path, found bo
 				return nil // The name is too long to have one.
 			}
 		}
-		attachedTo, isAttached, err := sec.shards.AttachedTo(tx, record)
+		attachedTo, isAttached, err := sec.db.AttachedTo(tx, record)
 		found = isAttached && attachedTo == secret
 		return err
 	})
@@ -94,7 +94,7 @@ func (sec *Secrets) rotationRecordsToPurge(s *Session, ns dsv.Namespace, ops []d
 		}
 		err = s.Authorize(OnSecret(auth.Destroy, record))
 		if err == nil {
-			err = sec.shards.CheckUnlocked(record.NS)
+			err = sec.db.CheckUnlocked(record.NS)
 		}
 		if err != nil {
 			return nil, request.RotationRecordWouldStay(record, secret, err)

@@ -216,7 +216,7 @@ func (r *quorumRead) lookup(ctx context.Context) error {
 		}
 		r.match, err = r.q.lookup(tx)
 		if err == nil && r.q.needValue {
-			err = attachmentGuard{r.secrets.shards, r.q.session}.authorize(tx, r.match)
+			err = attachmentGuard{r.secrets.db, r.q.session}.authorize(tx, r.match)
 		}
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/store/state"
@@ -103,7 +104,7 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 			return true
 		}
 	}
-	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, peer.ErrOtherStore)
+	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, holder.ErrOtherStore)
 	if r.holderErr == nil || isDenial(reply.Err) {
 		r.holderErr = reply.Err
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
@@ -32,6 +33,7 @@ type Secrets struct {
 
 	authn   *Authenticator
 	peers   *peer.Peers
+	holder  *holder.Holder
 	runner  *txn.Runner
 	repair  *repair.Repairer
 	timeout time.Duration // of one request
@@ -62,6 +64,7 @@ func newSecrets(cfg Config, authn *Authenticator) *Secrets {
 
 		authn:   authn,
 		peers:   cfg.Peers,
+		holder:  cfg.Holder,
 		runner:  cfg.Runner,
 		repair:  cfg.Repair,
 		timeout: cfg.Timeout,

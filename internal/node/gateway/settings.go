@@ -124,9 +124,7 @@ func (a *AccessAdmin) refuseIfReadsWouldStop(ctx context.Context) error {
 		return report
 	})
 	own := new(wire.Info)
-	if a.peers.Describe != nil {
-		a.peers.Describe(own)
-	}
+	a.peers.Describe(own)
 	reports[a.member.Node] = own
 	full := lists.FilterMap(a.partitions.Config().Members, func(m dsv.NodeID) (dsv.NodeID, bool) {
 		return m, isFull(reports[m])

@@ -88,8 +88,7 @@ func (sec *Secrets) probeOwn(ctx context.Context, probe replica.FetchRequest, ho
 	if ctx.Err() != nil {
 		return own
 	}
-	probe.EndToEnd = true
-	if answer, err := sec.shards.Fetch(ctx, probe); err == nil {
+	if answer, err := sec.holder.FetchEndToEnd(ctx, probe); err == nil {
 		own.State = answer.State.String()
 	}
 	return own

@@ -123,7 +123,7 @@ func (u *update) observeChanged(ctx context.Context, indexes []int, found []requ
 				rest = append(rest, i)
 				continue
 			}
-			if err := (attachmentGuard{sec.shards, u.session}).authorize(tx, match{version: live}); err != nil {
+			if err := (attachmentGuard{sec.db, u.session}).authorize(tx, match{version: live}); err != nil {
 				return err
 			}
 			wanted = append(wanted, wantedValue{version: &live, dst: new(dsv.Secret), reading: new(repair.ReadResult), index: i + 1, purpose: dsv.AuditCompare})
@@ -262,7 +262,7 @@ func (u *update) observe(ctx context.Context, index int) (request.Observation, e
 	case err != nil, !got.value.Equal(op.Value):
 		return found, err
 	}
-	inherited, err := sec.shards.InheritedLimits(u.req.NS)
+	inherited, err := sec.db.InheritedLimits(u.req.NS)
 	if err != nil {
 		return found, err
 	}

@@ -65,8 +65,7 @@ type Service struct {
 	lookingUp limit.Queue // by rootOf
 }
 
-// New reads the key sets and the notes in the store, and lets cfg.Peers serve logins. Call it before the peers are
-// used, and call Close before the replica is closed.
+// New reads the key sets and the notes in the store. Call Close before the replica is closed.
 func New(cfg Config) (*Service, error) {
 	s := &Service{
 		member:     cfg.Member,
@@ -86,7 +85,6 @@ func New(cfg Config) (*Service, error) {
 	if err := errors.Join(s.db.View(s.keys.load), s.db.View(s.notes.load), s.db.View(s.loadExposures)); err != nil {
 		return nil, err
 	}
-	cfg.Peers.Logins = s
 	s.tasks.Go(func() { s.upkeep(s.tasks.Ctx) })
 	return s, nil
 }

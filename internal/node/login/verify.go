@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/format"
-	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/node/holder"
 )
 
 const (
@@ -90,7 +90,7 @@ func (s *Service) AuthenticateStatement(p dsv.Partition, chain, statement []byte
 		return nil, err
 	}
 	if !v.hasSignedStatement(s.member.ClusterID, statement, s.identity.OwnStores(p)) {
-		return nil, peer.ErrOtherStore
+		return nil, holder.ErrOtherStore
 	}
 	return s.callerOf(v.Chain)
 }

@@ -3,11 +3,11 @@
 // Each version of a secret is split into shards, one for each holder. To write, the gateway sends each holder its
 // shards with [Peers.Prepare], the first phase of a two-phase commit. The holders stage them until the log decides the
 // transaction, or until [Peers.Abort]. To read, the gateway collects k shards with [Peers.Gather]. Prepares and fetches
-// carry the caller's [Proof], so a holder authorizes them itself and need not trust the gateway. Other requests repair
-// missing shards, pull log records, and serve logins and the audit log.
+// carry the caller's [Proof], by which package holder authorizes them without trusting the gateway. Other requests
+// repair missing shards, pull log records, and serve logins and the audit log.
 //
-// Start reading at peers.go, which sends requests, and serve.go, which serves them. Below [Peers], a [Pool] keeps one
-// multiplexed connection per pair of nodes, over mutual TLS on a port of its own. It knows only node ids and bytes.
+// Start reading at peers.go, which sends requests, and serve.go, which passes them on. Below [Peers], a [Pool] keeps
+// one multiplexed connection per pair of nodes, over mutual TLS on a port of its own. It knows only node ids and bytes.
 //
 // # One connection per pair
 //

@@ -156,7 +156,7 @@ func (g *Gathering) fetchLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
 	if local := g.peers.serving.Load(); local != nil {
 		span := g.proof.Span.Child(spanFetch)
-		r.Response, r.Err = g.peers.fetch(g.ctx, local, g.req, g.proof.Reader, g.peers.self)
+		r.Response, r.Err = local.Holder.FetchOwn(g.ctx, g.req, g.proof.Reader)
 		span.End(r.Err)
 	} else {
 		r.Err = errSealed
@@ -164,8 +164,7 @@ func (g *Gathering) fetchLocal(rank int) {
 	g.localReply = &r
 }
 
-// fetchRemote sends the request to another node, which serves it in serveFetch or serveFetchBatch. The reply arrives in
-// g.replies.
+// fetchRemote sends the request to another node, which serves it in serveFetch. The reply arrives in g.replies.
 func (g *Gathering) fetchRemote(rank int) {
 	node := g.holders[rank]
 	signed, err := g.peers.proofFor(g.proof, g.req.Path.NS, node)

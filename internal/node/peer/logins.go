@@ -21,9 +21,6 @@ const maxNoteParts = MaxNotes * (2 + auth.MaxLinks)
 
 // Logins is the part of a node that handles passes and child tokens. *login.Service implements it.
 type Logins interface {
-	// AuthenticateStatement is [auth.TokenSet.AuthenticateStatement] for a token that has a chain.
-	AuthenticateStatement(p dsv.Partition, chain, statement []byte) (*auth.Caller, error)
-
 	// These answer the requests that the methods of Peers with the same names send.
 	Endorse(context.Context, dsv.NodeID, *wire.Endorse) (*wire.Endorsement, error)
 	EndorseRenewal(context.Context, dsv.NodeID, *wire.Renew) (*wire.Endorsement, error)
@@ -41,7 +38,10 @@ type Logins interface {
 
 // LacksNotes reports whether this node may lack revocation notes. It must not count as in sync then, or an operator
 // could go on to replace the disk with their last copy.
-func (p *Peers) LacksNotes() bool { return p.Logins != nil && p.Logins.LacksNotes() }
+func (p *Peers) LacksNotes() bool {
+	local := p.local.Load()
+	return local != nil && local.Logins.LacksNotes()
+}
 
 // Endorse asks a member to sign a pass.
 func (p *Peers) Endorse(ctx context.Context, to dsv.NodeID, q *wire.Endorse) (*wire.Endorsement, error) {
@@ -82,20 +82,18 @@ func (p *Peers) exchange(ctx context.Context, to dsv.NodeID, kind byte, q, answe
 }
 
 // serveLogins answers a request of one of the kinds that Logins has a method for.
-func (p *Peers) serveLogins(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
-	switch {
-	case p.Logins == nil:
-		return nil, errSealed
-	case kind == kindEndorse:
-		return serveWith(ctx, from, req, new(wire.Endorse), p.Logins.Endorse)
-	case kind == kindRenew:
-		return serveWith(ctx, from, req, new(wire.Renew), p.Logins.EndorseRenewal)
-	case kind == kindPutNotes:
-		return serveWith(ctx, from, req, new(wire.Notes), p.Logins.PutNotes)
-	case kind == kindListNotes:
-		return serveWith(ctx, from, req, new(wire.NoteCursor), p.Logins.ListNotes)
+func serveLogins(ctx context.Context, logins Logins, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
+	switch kind {
+	case kindEndorse:
+		return serveWith(ctx, from, req, new(wire.Endorse), logins.Endorse)
+	case kindRenew:
+		return serveWith(ctx, from, req, new(wire.Renew), logins.EndorseRenewal)
+	case kindPutNotes:
+		return serveWith(ctx, from, req, new(wire.Notes), logins.PutNotes)
+	case kindListNotes:
+		return serveWith(ctx, from, req, new(wire.NoteCursor), logins.ListNotes)
 	}
-	return serveWith(ctx, from, req, new(wire.NoteList), p.Logins.GetNotes)
+	return serveWith(ctx, from, req, new(wire.NoteList), logins.GetNotes)
 }
 
 func serveWith[Q, A proto.Message](

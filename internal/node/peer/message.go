@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/tracing"
 	"github.com/dsvault/dsv/internal/protocol/placement"
@@ -230,15 +231,10 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	}
 }
 
-// ErrOtherStore is a holder's answer to a proof that was not made for its store. The node that asks may lag behind
-// the log. Test for it with errors.Is.
-var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store",
-	"the caller's proof is not for this node's store: the node that asks may lag behind the log")
-
 // IsLagging reports whether a holder has refused a request because it, or the sender, is behind the log.
 func IsLagging(err error) bool {
 	code := dsv.CodeOf(err)
-	return code == dsv.CodeNotReady || code == ErrOtherStore.Code
+	return code == dsv.CodeNotReady || code == holder.ErrOtherStore.Code
 }
 
 // maxText bounds each text of an error that crosses the wire, in bytes.

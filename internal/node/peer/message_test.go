@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/store/state"
@@ -163,10 +164,10 @@ func TestOtherStoreIsRecognized(t *testing.T) {
 		sent error
 		want bool
 	}{
-		{dsv.E(ErrOtherStore.Kind, ErrOtherStore.Code, "in other words"), true},
+		{dsv.E(holder.ErrOtherStore.Kind, holder.ErrOtherStore.Code, "in other words"), true},
 		{replica.ErrNotJoined, false},
 	} {
-		if got := errors.Is(decodeError(encodeError(c.sent)), ErrOtherStore); got != c.want {
+		if got := errors.Is(decodeError(encodeError(c.sent)), holder.ErrOtherStore); got != c.want {
 			t.Errorf("%v: recognized: %v", c.sent, got)
 		}
 		if !IsLagging(decodeError(encodeError(c.sent))) {

@@ -11,59 +11,70 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/tracing"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
-// Local has the parts of this node's replica from which it serves requests.
+// Local has the parts of this node that serve requests. They exist once its store is open.
 type Local struct {
-	Member     replica.Member
-	Database   *replica.Database
+	// These are parts of the node's replica.
 	Partitions *replica.Partitions
-	Shards     *replica.Shards
 	Identity   *replica.StoreIdentity
 	Inspector  *replica.Inspector
 	Recent     *replica.RecentRecords
+	Origins    *replica.Origins
+
+	Holder *holder.Holder
+	Logins Logins
+	// Repair repairs a shard of this node if it is missing.
+	Repair func(context.Context, state.ShardRef) error
 }
 
-// Peers sends requests to the members of the cluster and serves theirs. Requests
-// to this node itself go to the replica directly.
-type Peers struct {
-	// Describe adds to this node's Info what the replica does not know. Set it before Unseal; nil adds nothing.
+// Config configures the Peers of a node. Only Self is required.
+type Config struct {
+	Self dsv.NodeID
+	// Describe adds to this node's Info what the replica does not know.
 	Describe func(*wire.Info)
-	// Repair repairs a shard of this node if it is missing. Set it before Unseal.
-	Repair func(context.Context, state.ShardRef) error
-	// Logins serves the requests about passes and child tokens. Set it before Unseal.
-	Logins Logins
-	// Audit records each shard that this node hands out. Set it before Unseal; nil records nothing.
+	// Audit answers the queries of other members.
 	Audit *audit.Log
-	// Tracer continues the traces of other nodes. Set it before Unseal; nil traces nothing.
+	// Tracer continues the traces of other nodes.
 	Tracer *tracing.Tracer
+}
 
-	self           dsv.NodeID
-	pool           *Pool
-	abandonedBytes limit.Quota // see maxAbandonedBytes
+// Peers sends requests to the members of the cluster, and passes theirs to the parts in [Local]. A request to this node
+// itself goes to those parts without a message.
+type Peers struct {
+	self     dsv.NodeID
+	describe func(*wire.Info)
+	audit    *audit.Log
+	tracer   *tracing.Tracer
+	pool     *Pool
+
+	local   atomic.Pointer[Local] // nil before SetLocal
+	serving atomic.Pointer[Local] // the same as local, but nil while the node is sealed
+
+	// abandonedBytes counts the responses that are in flight for reads that have ended, by holder and caller.
+	abandonedBytes limit.Quota
 	ranking        ranking
-	local          atomic.Pointer[Local] // nil before SetLocal
-	serving        atomic.Pointer[Local] // the same as local, but nil while the node is sealed
-	prepareQueue   limit.Queue           // by member: see decodePrepare
-	auditQueue     limit.Queue           // by member: see serveAudit
-	batchQueue     limit.Queue           // by member: see maxConcurrentBatches
-	pullQueue      limit.Queue           // by member: see servePull
-	missingShards  sync.Map              // dsv.NodeID to bool: true while the member reports that it is not in sync
+	missingShards  sync.Map // dsv.NodeID to bool: true while the member reports that it is not in sync
 
-	firstWrite firstWrite
+	// These have a queue for each member, which bounds the work that a flood of its requests can cause.
+	prepareQueue, auditQueue, pullQueue limit.Queue
 }
 
 // NewPeers returns the Peers of a node. Its pool is set later by SetPool, because the pool's Handler is Serve.
-func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
+func NewPeers(cfg Config) *Peers {
+	return &Peers{self: cfg.Self, describe: cfg.Describe, audit: cfg.Audit, tracer: cfg.Tracer}
+}
 
 // SetPool sets the pool. It must be called before the first request.
 func (p *Peers) SetPool(pool *Pool) { p.pool = pool }
 
-// SetLocal sets the replica, which lets the pool prove its store and connect. Requests are refused until Unseal.
+// SetLocal sets the parts that serve requests, which lets the pool prove its store and connect. Requests are
+// refused until Unseal.
 func (p *Peers) SetLocal(local *Local) { p.local.Store(local) }
 
 // Stores is the function for PoolConfig.Stores.
@@ -74,7 +85,7 @@ func (p *Peers) Stores() (Stores, error) {
 	return nil, errSealed
 }
 
-// Unseal lets the node serve requests from the replica that SetLocal has set.
+// Unseal lets the node serve requests with the parts that SetLocal has set.
 func (p *Peers) Unseal() { p.serving.Store(p.local.Load()) }
 
 // Seal makes the node refuse requests again, as it does before Unseal.
@@ -87,12 +98,12 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // acknowledgement when the shards are durable there. For this node itself that happens before Prepare returns. Another
 // node may never respond, so done stays in memory until it does, or until the returned AbandonFunc is called.
 //
-// Another node serves the request in servePrepare. Either way it ends in replica.Shards.Prepare.
+// Another node serves the request in servePrepare. Either way it ends in holder.Holder.Prepare.
 func (p *Peers) Prepare(ctx context.Context, to dsv.NodeID, q replica.PrepareRequest, proof Proof, done func(*metapb.Ack, error)) AbandonFunc {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
 			span := proof.Span.Child(spanPrepare)
-			ack, err := local.Shards.Prepare(ctx, q)
+			ack, err := local.Holder.Prepare(ctx, q)
 			span.End(err)
 			done(ack, err)
 		} else {
@@ -139,7 +150,7 @@ var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Deta
 func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
-			_ = local.Shards.Abort(ctx, p.self, t)
+			_ = local.Holder.Abort(ctx, p.self, t)
 		}
 		return
 	}
@@ -157,8 +168,8 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, errMessage
 	}
 	p.missingShards.Store(to, !info.InSync)
-	if p.serving.Load() != nil && p.Logins != nil {
-		p.Logins.OnNewestNote(to, info.GetNotes())
+	if local := p.serving.Load(); local != nil {
+		local.Logins.OnNewestNote(to, info.GetNotes())
 	}
 	info.Warning, info.ShownWarning, info.Custodians, info.TrustedCas, info.Keepers = sanitize(info.Warning), sanitize(info.ShownWarning), sanitize(info.Custodians), sanitize(info.TrustedCas), sanitize(info.Keepers)
 	return info, nil
@@ -187,7 +198,7 @@ func (p *Peers) FetchRepairParts(ctx context.Context, to dsv.NodeID, q replica.R
 // RequestRepair asks a holder to repair its shard of a version ahead of all others. It returns when that is done.
 func (p *Peers) RequestRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
 	if to == p.self {
-		return p.Repair(ctx, l)
+		return p.local.Load().Repair(ctx, l)
 	}
 	_, err := p.pool.Call(ctx, to, kindRepair, wire.Marshal(encodeMissingShard(l)))
 	return err

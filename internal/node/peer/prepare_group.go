@@ -23,7 +23,7 @@ func (p *Peers) PrepareGroup(
 	if to == p.self {
 		if local := p.serving.Load(); local != nil {
 			spans := localGroupSpans(proofs)
-			acks, err := local.Shards.PrepareGroup(ctx, requests)
+			acks, err := local.Holder.PrepareGroup(ctx, requests)
 			spans.end(err)
 			done(acks, err)
 		} else {
@@ -91,7 +91,7 @@ func (p *Peers) servePrepareGroup(ctx context.Context, local *Local, from dsv.No
 	if err != nil {
 		return nil, err
 	}
-	acks, err := local.Shards.PrepareGroup(ctx, requests)
+	acks, err := local.Holder.PrepareGroup(ctx, requests)
 	if err != nil {
 		return nil, err
 	}
@@ -121,8 +121,8 @@ func (p *Peers) readGroup(
 		if len(m.Prepare) > meta.MaxGroupedPrepare {
 			return nil, errMessage
 		}
-		prepare, err := local.Shards.DecodePrepare(m.Prepare)
-		if err == nil && prepare.Groupable(meta.Level) && p.authorizePrepare(sleep.Canceled, local, prepare, m.Proof) == nil {
+		prepare, err := local.Partitions.DecodePrepare(m.Prepare)
+		if err == nil && prepare.Groupable(meta.Level) && local.Holder.AuthorizePrepare(sleep.Canceled, prepare, m.Proof) == nil {
 			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}

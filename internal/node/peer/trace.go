@@ -24,7 +24,7 @@ func localGroupSpans(proofs []Proof) (spans groupSpans) {
 
 func (p *Peers) remoteGroupSpans(prepares []*wire.PrepareRequest) (spans groupSpans) {
 	for _, prepare := range prepares {
-		spans.add(p.Tracer.Continue(prepare.GetProof().GetSpan(), spanPrepare), len(prepares))
+		spans.add(p.tracer.Continue(prepare.GetProof().GetSpan(), spanPrepare), len(prepares))
 	}
 	return spans
 }

@@ -26,20 +26,20 @@ type ackSigner struct {
 	roots *rootCache // learns the roots that are signed here, so that they need no verification
 
 	mu       sync.Mutex
-	inFlight int // calls of Prepare under way, including those that wait for a signature
+	inFlight int // calls of Stage under way, including those that wait for a signature
 	leaves   [][32]byte
 	waiters  []chan *metapb.Ack
 	timer    *time.Timer // fires when the oldest waiter has waited for maxSignDelay
 }
 
-// begin notes that a call of Prepare is under way. The caller must end it with acknowledge or cancel.
+// begin notes that a call of Stage is under way. The caller must end it with acknowledge or cancel.
 func (s *ackSigner) begin() {
 	s.mu.Lock()
 	s.inFlight++
 	s.mu.Unlock()
 }
 
-// cancel ends a call of Prepare that gets no acknowledgement.
+// cancel ends a call of Stage that gets no acknowledgement.
 func (s *ackSigner) cancel() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,4 +119,10 @@ func (r *rootCache) verify(root meta.Root) bool {
 		r.valid.Add(root, good)
 	}
 	return good
+}
+
+// VerifyAck reports whether an acknowledgement of the PREPARE with this digest is validly signed.
+func (s *Shards) VerifyAck(a *metapb.Ack, prepare [32]byte) bool {
+	root, ok := meta.RootOf(a, prepare)
+	return ok && s.roots.verify(root)
 }

@@ -97,7 +97,7 @@ func (c *checkpointer) run(ctx context.Context) {
 
 // follows reports whether this store has joined a partition, and applies its records as they come.
 func (c *checkpointer) follows(p *partitionState) bool {
-	joined := p.caughtUp.Load() && c.identity.joined(p.id) && !p.stopped()
+	joined := p.caughtUp.Load() && c.identity.Joined(p.id) && !p.stopped()
 	return joined && !c.health.Has(health.StopsApplying) && !c.log.Unresponsive(p.id)
 }
 
@@ -105,7 +105,7 @@ func (c *checkpointer) follows(p *partitionState) bool {
 // that has its shards. A new store does not qualify, because the brokers could show it any history. Nor does a spare:
 // writes go on without spares, so the brokers could hold back any number of them.
 func (c *checkpointer) participates(p dsv.Partition) bool {
-	return c.partitions.Config().Holds(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
+	return c.partitions.Config().Holds(int(p), c.node) && c.identity.Joined(p) && !c.health.Has(health.StoreFilling)
 }
 
 func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {

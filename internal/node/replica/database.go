@@ -12,12 +12,13 @@ import (
 // whether that is in Badger or in an external database.
 type Database struct {
 	store           store.Store
+	partitions      int         // without the control topic
 	onFailure       func(error) // is called when the disk has failed
 	rotationRecords rotationRecordIndex
 }
 
-func newDatabase(st store.Store, onFailure func(error)) *Database {
-	db := &Database{onFailure: onFailure}
+func newDatabase(st store.Store, partitions int, onFailure func(error)) *Database {
+	db := &Database{partitions: partitions, onFailure: onFailure}
 	db.store = indexingStore{st, &db.rotationRecords} // Every write also updates that index.
 	return db
 }

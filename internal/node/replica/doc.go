@@ -4,13 +4,14 @@
 // # A write and a read
 //
 // A write is a two-phase commit that the log decides. The gateway sends each holder a PREPARE with that holder's
-// shards. [Shards.Prepare] stores them durably, after which the transaction is "staged", and returns a signed
+// shards. [Stager.Stage] stores them durably, after which the transaction is "staged", and returns a signed
 // acknowledgement. With w acknowledgements the gateway appends a COMMIT to the log. Every node applies that record
 // by the same rules (package meta), and so reaches the same decision. A holder then keeps or removes its staged
 // shards, or notes that it misses them, for package repair. A staged transaction that gets no COMMIT expires.
 //
 // A read calls [Shards.Fetch] at several holders. Besides its shard, each reports what it has applied and what it
-// has staged, from which the gateway can tell whether it has missed a write.
+// has staged, from which the gateway can tell whether it has missed a write. Package holder decides who may
+// stage or fetch a shard.
 //
 // A store has an id, which is its public signing key, and gets a new one if it may have lost data. A JOIN record makes
 // it the "active" store of its node. Only the acknowledgements and the confirming responses of active stores count.
@@ -28,13 +29,16 @@
 //	Partitions  holds what is applied in memory: heads, CONFIGs, stores and tokens
 //	Appender    appends records, and runs barriers (append.go, barrier.go)
 //	Notifier    tells gateways and watchers what was applied
-//	Shards      stages, serves and removes shards, and knows which are missing
+//	Shards      reads, keeps and removes the rows of shards
+//	Stager      stores and acknowledges the shards of undecided transactions (prepare.go)
+//	Repairs     lists the missing shards, and computes parts for the repairs of others
 //	Identity    holds the keys by which peers know this store
 //	Sync        compares this copy with those of the peers
 //	Freshness   reports how up to date this copy is
 //	Clock       refuses requests that a wrong log time would falsify (log_time.go)
 //	Settings    changes the settings, and verifies the signatures of admins
 //	Inspector   reports what this copy holds (report.go)
+//	Origins     tells the audit log how the cluster and its stores began
 //	Recent      keeps the newest records for peers that pull
 //	Gossip      exchanges with the peers how far each has applied the log (progress.go)
 //
@@ -46,6 +50,7 @@
 //	joiner         makes this store the active one of its node
 //	holderTracker  learns when enough peers have applied a holder change
 //	checkpointer   writes checkpoints into the log, and trims it
+//	evictor        removes the trimmed shards that backups need no longer
 //	upkeep         removes what has expired, and finishes membership changes
 //
 // findings.go lists the detectors behind Replica.Health.
@@ -55,7 +60,7 @@
 // One store transaction applies many records, and stores their offsets too. Its effects become visible in memory
 // only after the commit.
 //
-// A shard must not be staged after its transaction was decided. So [Shards.Prepare] and the applier both hold the
+// A shard must not be staged after its transaction was decided. So [Stager.Stage] and the applier both hold the
 // transaction's latch. Only transactions that expire are decided without the latch, and upkeep removes what is left
 // of them within a second.
 //

@@ -61,7 +61,7 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 		s.broken.Store(true)
 		h := c.Begin("app", create("K", "v"))
 		for range 3 {
-			if _, err := n.Rep.Shards.Prepare(t.Context(), h.PrepareRequest(0)); !errors.Is(err, store.ErrFailed) {
+			if _, err := n.Holder.Prepare(t.Context(), h.PrepareRequest(0)); !errors.Is(err, store.ErrFailed) {
 				t.Errorf("staged on a disk that failed: %v", err)
 			}
 		}
@@ -104,7 +104,7 @@ func TestADiskThatHangsAlone(t *testing.T) {
 		c.Must(n.Open(rc))
 		n.Ready()
 		hangs.Store(true)
-		if _, err := n.Rep.Shards.Prepare(t.Context(), c.Begin("app", create("K", "v")).PrepareRequest(0)); err == nil || !n.Rep.Health.Has(health.StallsWrites) {
+		if _, err := n.Holder.Prepare(t.Context(), c.Begin("app", create("K", "v")).PrepareRequest(0)); err == nil || !n.Rep.Health.Has(health.StallsWrites) {
 			t.Errorf("it takes writes: %v", err)
 		}
 		for i, step := range []struct{ stalled, alone bool }{{false, false}, {true, false}, {false, true}} {

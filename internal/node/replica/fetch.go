@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
@@ -33,13 +32,10 @@ type FetchRequest struct {
 	Mounts bool
 	// Describe asks for FetchResponse.Effects.
 	Describe bool
-	// EndToEnd has the same meaning as in PrepareRequest.
-	EndToEnd bool
 	// Batch, in a ShardOnly request about a namespace, asks for several shards of that namespace.
 	Batch []state.ShardRef
-	// Caller is the client on whose behalf another node asks, as this holder has authenticated it from the proof. It is
-	// nil in this node's own requests, for which the gateway has already authorized access to rotation records.
-	Caller *auth.Caller
+	// Guard, if it is set, runs on the snapshot from which the shards would be read, and can refuse the request.
+	Guard func(store.Txn) error
 }
 
 // MaxBatchShard is the size of the largest shard that a batch may ask for, in bytes.
@@ -79,7 +75,7 @@ func (a *FetchResponse) Wipe() {
 // Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but ShardOnly requests, because it
 // may have lost what this node acknowledged before.
 //
-// The caller must have authorized the request.
+// It asks for no rights and records nothing, so only package holder calls it.
 func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
 	p := s.partitions.PartitionOf(q.Path.NS)
 	if err := s.health.CanRead(p); err != nil {
@@ -89,7 +85,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 	if err != nil {
 		return FetchResponse{}, err
 	}
-	if !q.ShardOnly && !s.identity.joined(p) {
+	if !q.ShardOnly && !s.identity.Joined(p) {
 		return FetchResponse{}, ErrNotJoined
 	}
 	s.partitions.demand.note()
@@ -101,8 +97,10 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 	a.Decided = -1
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
-		if err := s.checkRotationRecords(tx, q); err != nil {
-			return err
+		if q.Guard != nil {
+			if err := q.Guard(tx); err != nil {
+				return err
+			}
 		}
 		if len(q.Batch) > 0 {
 			a.Staged = nil
@@ -116,10 +114,6 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 		a.State, a.Shard, err = s.serveShard(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
 		return err
 	})
-	if err := s.checkFetcher(q); err != nil { // This must come after the snapshot.
-		a.Wipe()
-		return FetchResponse{}, err
-	}
 	if q.Probe || err != nil {
 		a.Wipe()
 	}

@@ -178,7 +178,7 @@ func (ps *Partitions) detectNoState() *health.Finding {
 // detectStarting finds out whether this node has yet to read or join a partition that has not stopped.
 func (j *joiner) detectStarting() *health.Finding {
 	incomplete := lists.Count(j.partitions.data, func(p *partitionState) bool {
-		return !p.stopped() && (!p.caughtUp.Load() || !j.identity.joined(p.id))
+		return !p.stopped() && (!p.caughtUp.Load() || !j.identity.Joined(p.id))
 	})
 	switch {
 	case slices.ContainsFunc(j.partitions.all, func(p *partitionState) bool { return !j.partitions.isMember(p) }):

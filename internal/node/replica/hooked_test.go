@@ -122,11 +122,11 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 			return ctx
 		}
 		h := c.Begin("app", create("K", "v"))
-		_, _ = n.Rep.Shards.Prepare(leave(), h.PrepareRequest(0))
+		_, _ = n.Holder.Prepare(leave(), h.PrepareRequest(0))
 		if s := n.Rep.Inspector.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Shards.Abort(leave(), core.Gateway, h.Tx)
+		_ = n.Holder.Abort(leave(), core.Gateway, h.Tx)
 		c.WaitSettled(time.Minute)
 		quiet(t, n, 0, 0)
 
@@ -134,10 +134,10 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		h.PrepareAt(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
-		_, _ = n.Rep.Shards.Prepare(leave(), h.PrepareRequest(0))
+		_, _ = n.Holder.Prepare(leave(), h.PrepareRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
-		_ = n.Rep.Shards.NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
+		_ = n.Rep.Repairs.NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		quiet(t, n, 1, 1)
 	})
 }

@@ -172,14 +172,14 @@ func (id *StoreIdentity) OwnStores(p dsv.Partition) []dsv.StoreID {
 	return own
 }
 
-// joined reports whether this store is the current one of this node in a partition.
-func (id *StoreIdentity) joined(p dsv.Partition) bool {
+// Joined reports whether this store is the current one of this node in a partition.
+func (id *StoreIdentity) Joined(p dsv.Partition) bool {
 	return id.partitions.IsActiveStore(p, id.node, id.keys.ID)
 }
 
 // recognized reports whether other nodes know this directory in a partition, by its present id or a former one.
 func (id *StoreIdentity) recognized(p dsv.Partition) bool {
-	return id.joined(p) || id.isFormer(id.partitions.StoreOf(p, id.node).ID)
+	return id.Joined(p) || id.isFormer(id.partitions.StoreOf(p, id.node).ID)
 }
 
 // isFormer reports whether other is an earlier id of this directory.

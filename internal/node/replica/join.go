@@ -43,7 +43,7 @@ func (j *joiner) run(ctx context.Context) {
 		j.fetchEndOffsets(ctx, ends)
 		done := true
 		for _, p := range j.partitions.all {
-			joined := p == j.partitions.control || j.identity.joined(p.id)
+			joined := p == j.partitions.control || j.identity.Joined(p.id)
 			if joined && p.caughtUp.Load() || p.stopped() {
 				continue
 			}
@@ -94,7 +94,7 @@ func (j *joiner) markCaughtUp(p *partitionState, joined bool) {
 	// further JOIN that builds on the stores from before that moment is void, which is harmless. One that built on
 	// later stores would replace this store with itself.
 	stores := p.stores.Load()
-	if !joined && stores != nil && !j.identity.joined(p.id) {
+	if !joined && stores != nil && !j.identity.Joined(p.id) {
 		j.join(p, (*stores)[j.node])
 	}
 }

@@ -7,5 +7,5 @@ import (
 
 // EvictKeptAt removes the kept shards that would go if the clock said now.
 func (r *Replica) EvictKeptAt(ctx context.Context, now time.Time) error {
-	return r.Shards.evictKept(ctx, now)
+	return r.upkeep.evictor.evictKept(ctx, now)
 }

@@ -118,7 +118,7 @@ func TestTrimmedShardIsKeptOnlyForBackups(t *testing.T) {
 		}
 		asker, path := c.Nodes[len(c.Nodes)-1], core.Path("app", "K")
 		lost := []state.ShardRef{{Path: path, Version: 1, Set: old.Set(0)}, {Path: path, Version: 2, Set: current.Set(0)}}
-		parts, err := c.n.Rep.Shards.HelpRepair(t.Context(), asker.ID,
+		parts, err := c.n.Holder.HelpRepair(t.Context(), asker.ID,
 			replica.RepairRequest{Rank: asker.Rank(old.NS), Stores: stores, Missing: lost})
 		c.Must(err)
 		if len(parts[0].GetPart()) > 0 || len(parts[1].GetPart()) == 0 {

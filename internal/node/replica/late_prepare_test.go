@@ -33,7 +33,7 @@ func TestLatePrepareStoresMissingShard(t *testing.T) {
 		bad := h1.PrepareRequest(4) // the right share set and rank, another content
 		bad.Shards[0] = append([]byte(nil), bad.Shards[0]...)
 		bad.Shards[0][len(bad.Shards[0])-1] ^= 1
-		if _, err := n.Rep.Shards.Prepare(context.Background(), bad); err == nil {
+		if _, err := n.Holder.Prepare(context.Background(), bad); err == nil {
 			t.Error("a shard that does not fit its digest was taken")
 		}
 		quiet(t, n, 0, 3)
@@ -62,7 +62,7 @@ func TestLatePrepareRepairsDamage(t *testing.T) {
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.PrepareAndCommit())
 		spoil(c, n, h.Set(0))
-		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
+		c.Must(n.Rep.Repairs.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
 		quiet(t, n, 1, 1)
 		h.PrepareAt(0)
 		quiet(t, n, 1, 0)

@@ -16,6 +16,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// clockCatchUpTimeout is the longest that a check of the clock waits for records that this node has yet to apply.
+const clockCatchUpTimeout = 500 * time.Millisecond
+
 const (
 	// clockTolerance is by how much two clocks may differ and still agree.
 	clockTolerance = 10 * time.Second
@@ -68,7 +71,7 @@ func (c *LogClock) refreshAppendTime(ctx context.Context, p dsv.Partition) {
 	if c.partitions.Idle(p) < appendTimeAge {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	ctx, cancel := context.WithTimeout(ctx, clockCatchUpTimeout)
 	defer cancel()
 	_, _ = c.appender.Barrier(ctx, p)
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
-var errUnconfigured = retryLater("this node is still starting: it has not read the cluster's configuration from the log")
+// ErrUnconfigured refuses a request before this node has applied a CONFIG.
+var ErrUnconfigured = retryLater("this node is still starting: it has not read the cluster's configuration from the log")
 
 // retryLater returns the refusal for a request that another node, or this one in a moment, may serve.
 func retryLater(detail string) *dsv.Error {
@@ -130,6 +131,12 @@ func (ps *Partitions) await(ctx context.Context, p *partitionState, offset int64
 	return nil
 }
 
+// Demand has this node apply records without holding them back, for a request that polls its state.
+func (ps *Partitions) Demand() { ps.demand.note() }
+
+// TooEarly reports whether a transaction began too far ahead of the log's clock here.
+func (ps *Partitions) TooEarly(t dsv.TxID) bool { return t.T0 > ps.EstimateE(t.Partition)+meta.MaxSkew }
+
 // EstimateE returns what the clock E would be after a record that is appended now: E at the newest applied record
 // plus the time since then, but at most meta.MaxStep more. So two nodes that have applied the same records differ by
 // no more than that.
@@ -213,7 +220,7 @@ func (ps *Partitions) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
 	p := ps.PartitionOf(ns)
 	conf := ps.ConfigOf(p)
 	if conf.Epoch == 0 {
-		return nil, errUnconfigured
+		return nil, ErrUnconfigured
 	}
 	return conf.Holders[p], nil
 }
@@ -238,7 +245,7 @@ func (ps *Partitions) Rank(ns dsv.Namespace) (int, error) {
 	p := ps.PartitionOf(ns)
 	conf := ps.ConfigOf(p)
 	if conf.Epoch == 0 {
-		return -1, errUnconfigured
+		return -1, ErrUnconfigured
 	}
 	rank := conf.Rank(p, ps.env.node)
 	if rank < 0 {
@@ -313,4 +320,14 @@ func (ps *Partitions) ReadingBacklog() bool {
 	return slices.ContainsFunc(ps.all, func(p *partitionState) bool {
 		return !p.caughtUp.Load() && !ps.env.log.Unresponsive(p.id) && !ps.LogClosed(p.id)
 	})
+}
+
+// Protected returns the protected prefixes by the newest CONFIG of any partition, so a control topic that lags hides
+// none. The caller must not change them.
+func (ps *Partitions) Protected() dsv.Protected {
+	newest := ps.newestConfig()
+	if newest.Generation < ps.env.log.Generation() { // The snapshots of a rebuilt log may be older than this node's shards.
+		return newest.Protected.With(ps.protectedBefore...)
+	}
+	return newest.Protected
 }

@@ -3,15 +3,12 @@ package replica
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
@@ -19,8 +16,6 @@ import (
 )
 
 const (
-	// catchUpTimeout is the longest that a request waits for records that this node has yet to apply.
-	catchUpTimeout = 500 * time.Millisecond
 	// opBytes is what a staged operation is charged besides its shard, because it takes memory until it is decided.
 	opBytes = 300
 	// abortWindow is how long after its PREPARE a transaction may be aborted. A gateway gives up within seconds.
@@ -29,7 +24,7 @@ const (
 	abortWindow = time.Minute
 )
 
-// Errors of Prepare, Fetch, HelpRepair and Abort.
+// A holder refuses requests with these errors.
 var (
 	ErrNotHolder       = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
 	ErrNotGateway      = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another gateway")
@@ -41,8 +36,7 @@ var (
 		"a node is still starting, or has no store: try again, or ask dsvctl status")
 	ErrTooEarly = dsv.E(dsv.KindUnavailable, "clock_ahead",
 		"this node is more than 10 s behind in reading the log; try again")
-	ErrUnknownVersion = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
-		"this node has not yet read about a version that is to be destroyed; try again")
+	ErrLimits = dsv.E(dsv.KindUnavailable, "limits", "the limits of the namespace are changing; try again")
 
 	ErrOverdue = &dsv.Error{
 		Kind: dsv.KindUnavailable,
@@ -74,7 +68,7 @@ type PrepareRequest struct {
 }
 
 // DecodePrepare decodes a PREPARE, and refuses one that the log would never accept.
-func (s *Shards) DecodePrepare(b []byte) (*meta.Prepare, error) {
+func (ps *Partitions) DecodePrepare(b []byte) (*meta.Prepare, error) {
 	refuse := func(why string) error {
 		return dsv.E(dsv.KindInvalid, dsv.CodeInvalid,
 			"the cluster does not accept this request: "+why+"; nothing took effect")
@@ -84,18 +78,33 @@ func (s *Shards) DecodePrepare(b []byte) (*meta.Prepare, error) {
 		return nil, refuse(meta.VoidOps)
 	}
 	p := meta.DecodePrepare(b)
-	if void := p.Void(meta.Config{Q: s.quorum, Partitions: len(s.staged), Level: meta.Level}); void != "" {
+	if void := p.Void(meta.Config{Q: ps.env.quorum, Partitions: ps.Count(), Level: meta.Level}); void != "" {
 		return nil, refuse(void)
 	}
 	return p, nil
 }
 
-// Prepare is a holder's side of the first phase of a write: it stages this node's part of a transaction. When that is
-// durable, it returns an acknowledgement that this store has signed. It can be repeated. For a transaction that has
-// committed already, it stores the late shards and returns no acknowledgement.
-//
-// The caller must have authorized the request.
-func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, error) {
+// Stager stores the shards of undecided transactions, and acknowledges them. It is safe for concurrent use.
+type Stager struct {
+	*env
+	db            *Database
+	partitions    *Partitions
+	shards        *Shards
+	holderChanges *holderTracker
+	signer        *ackSigner
+	maxBytes      int64 // that one gateway may have staged
+}
+
+// Admitted is a request that package holder has allowed.
+type Admitted struct {
+	PrepareRequest
+	Rank int // of this node
+}
+
+// Stage stores this node's part of a transaction. When that is durable, it returns an acknowledgement that this store
+// has signed. It can be repeated. For a transaction that has committed already, it stores the late shards and returns
+// no acknowledgement.
+func (s *Stager) Stage(ctx context.Context, q *Admitted) (*metapb.Ack, error) {
 	s.signer.begin()
 	durable, err := s.checkAndStore(ctx, q)
 	if durable {
@@ -117,16 +126,9 @@ func (s *Shards) Prepare(ctx context.Context, q PrepareRequest) (*metapb.Ack, er
 	return ack, nil
 }
 
-// VerifyAck reports whether an acknowledgement of the PREPARE with this digest is validly signed.
-func (s *Shards) VerifyAck(a *metapb.Ack, prepare [32]byte) bool {
-	root, ok := meta.RootOf(a, prepare)
-	return ok && s.roots.verify(root)
-}
-
-// checkedPrepare is a request that has passed checkPrepare, with the rows to store for it.
+// checkedPrepare is a request whose shards match their digests, with the rows to store for it.
 type checkedPrepare struct {
-	PrepareRequest
-	rank   int
+	*Admitted
 	staged *state.Staged
 	rows   []store.Row
 
@@ -135,8 +137,8 @@ type checkedPrepare struct {
 
 // checkAndStore stages a request, and reports whether its rows are on the disk. It returns false without an error if
 // the transaction has committed already, and so needs no acknowledgement.
-func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable bool, err error) {
-	checked, err := s.checkPrepare(ctx, q, nil)
+func (s *Stager) checkAndStore(ctx context.Context, q *Admitted) (durable bool, err error) {
+	checked, err := s.stageRows(q)
 	if err != nil {
 		return false, err
 	}
@@ -154,99 +156,12 @@ func (s *Shards) checkAndStore(ctx context.Context, q PrepareRequest) (durable b
 	return err == nil, err
 }
 
-// checkPrepare refuses a request that this node must not store, and otherwise builds its rows. If ctx has ended, it
-// does not wait for any record. passed has the earlier requests of the same group that were accepted.
-func (s *Shards) checkPrepare(ctx context.Context, q PrepareRequest, passed []*checkedPrepare) (*checkedPrepare, error) {
-	if string(q.From) != q.Msg.GetGateway() || !q.Tx.Of(q.From) {
-		return nil, ErrNotGateway
-	}
-	p := q.Tx.Partition
-	// A holder need not apply the log to store a shard, so CanWrite would refuse too much.
-	if err := s.health.CanRead(p); err != nil {
-		return nil, err
-	}
-	if err := s.health.Refusal(health.DiskHangs); err != nil {
-		return nil, err
-	}
-	rank, err := s.partitions.Rank(q.NS)
-	if err != nil {
-		return nil, err
-	}
-	// A write to a log that this node has left may be missing in the next log.
-	if !s.identity.joined(p) || s.log.GoneTopics() != "" {
-		return nil, ErrNotJoined
-	}
-
-	s.catchUp(ctx, q)
-	conf := s.partitions.ConfigOf(p)
-	if q.Msg.GetEpoch() != conf.Epoch {
-		return nil, ErrEpoch
-	}
-	if err := format.Level(conf.Level).CheckWritable(); err != nil {
-		return nil, err
-	}
-	if err := s.checkProtection(q, conf); err != nil {
-		return nil, err
-	}
-	if err := s.checkLock(ctx, q); err != nil {
-		return nil, err
-	}
-	if s.lacksVersion(q) {
-		return nil, ErrUnknownVersion
-	}
-	if !slices.ContainsFunc(passed, q.sharesLimitsCheck) {
-		if err := s.checkLimits(ctx, q); err != nil {
-			return nil, err
-		}
-	}
-	staged, rows, err := s.stageRows(q, rank)
-	if err != nil {
-		return nil, err
-	}
-	return &checkedPrepare{PrepareRequest: q, rank: rank, staged: staged, rows: rows}, nil
-}
-
-// catchUp waits a moment for the records that the gateway has applied and this node has not. After a quiet time the
-// request can arrive before them.
-func (s *Shards) catchUp(ctx context.Context, q PrepareRequest) {
-	p := s.partitions.get(q.Tx.Partition)
-	deadline := time.Now().Add(catchUpTimeout)
-	for s.tooEarly(q.Tx) || q.Msg.GetEpoch() > s.partitions.ConfigOf(p.id).Epoch || s.lacksVersion(q) {
-		wait, cancel := context.WithDeadline(ctx, deadline)
-		err := s.partitions.await(wait, p, p.currentHead().Offset+1)
-		cancel()
-		if err != nil {
-			return
-		}
-	}
-}
-
-// tooEarly reports whether a transaction began too far ahead of the log's clock here.
-func (s *Shards) tooEarly(t dsv.TxID) bool {
-	return t.T0 > s.partitions.EstimateE(t.Partition)+meta.MaxSkew
-}
-
-// lacksVersion reports whether a DESTROY knows of a version that this node has not applied. Its gateway may read a
-// forged log, and in the true log a later write would get that version's number.
-func (s *Shards) lacksVersion(q PrepareRequest) bool {
-	for i, o := range q.Msg.GetOps() {
-		if o.KnownVersion == nil {
-			continue
-		}
-		path := q.Path(i)
-		if o.GetKnownVersion() > s.LastVersion(path) {
-			return true
-		}
-	}
-	return false
-}
-
 // stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
 // the transaction.
-func (s *Shards) stageRows(q PrepareRequest, rank int) (*state.Staged, []store.Row, error) {
-	ops := q.Msg.GetOps()
+func (s *Stager) stageRows(q *Admitted) (*checkedPrepare, error) {
+	ops, rank := q.Msg.GetOps(), q.Rank
 	if len(q.Shards) != len(ops) {
-		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
+		return nil, dsv.Invalid("shards", "must be one for each operation")
 	}
 	staged := &state.Staged{
 		Gateway:     cmp.Or(q.Account, string(q.From)),
@@ -260,7 +175,7 @@ func (s *Shards) stageRows(q PrepareRequest, rank int) (*state.Staged, []store.R
 	for i, o := range ops {
 		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
 		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil {
-			return nil, nil, dsv.Invalid("known_version", "is missing")
+			return nil, dsv.Invalid("known_version", "is missing")
 		}
 		staged.Ops = append(staged.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind()), OnlyAdds: onlyAdds(o)})
 		if !meta.HasShards(o.GetKind()) {
@@ -268,33 +183,28 @@ func (s *Shards) stageRows(q PrepareRequest, rank int) (*state.Staged, []store.R
 		}
 		set := dsv.ShareSet{Tx: q.Tx, Op: uint16(i)}
 		if err := shard.Check(s.quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
-			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
+			return nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
 		}
 		parsed, _ := shard.Parse(q.Shards[i])            // Check has parsed it too.
 		if parsed.PaddedSize != int(o.GetPaddedSize()) { // A repair goes by this size.
-			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
+			return nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
-		row := s.cipher.Seal(q.Path(i), set, rank, q.Shards[i])
+		row := s.shards.cipher.Seal(q.Path(i), set, rank, q.Shards[i])
 		staged.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}
-	return staged, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(staged)}), nil
+	rows = append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(staged)})
+	return &checkedPrepare{Admitted: q, staged: staged, rows: rows}, nil
 }
 
-// Abort removes the shards of a transaction for which its gateway, from, has handed no COMMIT to the log and never
+// Unstage removes the shards of a transaction for which its gateway, from, has handed no COMMIT to the log and never
 // will. Reads still name the transaction until it expires, because a compromised gateway could commit it all the same.
-func (s *Shards) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
-	if int(t.Partition) >= len(s.staged) {
-		return dsv.Invalid("txid", "names a partition that does not exist")
-	}
-	if !t.Of(from) {
-		return ErrNotGateway
-	}
+func (s *Stager) Unstage(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	if hook.FailPoint(hook.BeforeUnstage) {
 		return nil
 	}
-	defer s.latch.lock(t)()
-	return s.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+	defer s.shards.latch.lock(t)()
+	return s.shards.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
 		st, err := state.ReadStaged(tx, t)
 		if err != nil || st == nil || st.Aborted { // It is decided, was never here, or is aborted already.
 			return err

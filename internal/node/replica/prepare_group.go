@@ -10,20 +10,17 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// PrepareGroup is Prepare for several transactions, with one sync and one signature. It returns an acknowledgement for
-// each request, or nil where Prepare would do anything but acknowledge a new transaction at once. So no request delays
-// or fails another, and the gateway learns the cause by sending that one alone.
-//
-// A request without a PREPARE is skipped. The caller must have authorized all others.
-func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([]*metapb.Ack, error) {
+// StageGroup is Stage for several transactions, with one sync and one signature. It returns an acknowledgement for each
+// request, or nil where the request is nil, or Stage would do anything but acknowledge a new transaction at once.
+func (s *Stager) StageGroup(ctx context.Context, requests []*Admitted) ([]*metapb.Ack, error) {
 	batch := make([]*checkedPrepare, len(requests))
 	var checked []*checkedPrepare
 	for i, q := range requests {
-		if q.Prepare == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
+		if q == nil || slices.ContainsFunc(checked, func(other *checkedPrepare) bool { return other.Tx == q.Tx }) {
 			continue
 		}
-		if prepared, err := s.checkPrepare(sleep.Canceled, q, checked); err == nil {
-			s.prepares.remember(q.Prepare)
+		if prepared, err := s.stageRows(q); err == nil {
+			s.shards.prepares.remember(q.Prepare)
 			batch[i] = prepared
 			checked = append(checked, prepared)
 		}
@@ -35,7 +32,7 @@ func (s *Shards) PrepareGroup(ctx context.Context, requests []PrepareRequest) ([
 		return nil, err
 	}
 	durable := slices.DeleteFunc(checked, func(prepared *checkedPrepare) bool {
-		return prepared.skipped != nil || s.holderChanges.await(sleep.Canceled, prepared.Tx.Partition) != nil // As in Prepare, after the write.
+		return prepared.skipped != nil || s.holderChanges.await(sleep.Canceled, prepared.Tx.Partition) != nil // As in Stage, after the write.
 	})
 	if len(durable) > 1 && hook.FailPoint(hook.GroupBeforeSignature) {
 		return nil, hook.ErrDropped

@@ -13,7 +13,7 @@ import (
 // prepareGroup reports which of the transactions the first node acknowledges in one group.
 func prepareGroup(t *testing.T, c *core.Cluster, hands ...*core.ManualTxn) []bool {
 	requests := lists.Map(hands, func(h *core.ManualTxn) replica.PrepareRequest { return h.PrepareRequest(0) })
-	acks, err := c.Nodes[0].Rep.Shards.PrepareGroup(t.Context(), requests)
+	acks, err := c.Nodes[0].Holder.PrepareGroup(t.Context(), requests)
 	c.Must(err)
 	return lists.Map(acks, func(ack *metapb.Ack) bool { return ack != nil })
 }
@@ -43,7 +43,7 @@ func TestGroupDoesNotReplaceAnEarlierPrepare(t *testing.T) {
 		staged := c.Begin("app", create("A", "v")).PrepareAt(0)
 		staged.Caller = "another"
 		aborted := c.Begin("app", create("B", "v")).PrepareAt(0)
-		c.Must(c.Nodes[0].Rep.Shards.Abort(t.Context(), core.Gateway, aborted.Tx))
+		c.Must(c.Nodes[0].Holder.Abort(t.Context(), core.Gateway, aborted.Tx))
 		got := prepareGroup(t, c, staged, aborted, c.Begin("app", create("C", "v")))
 		if want := []bool{false, false, true}; !slices.Equal(got, want) {
 			t.Errorf("acknowledged: %v, want %v", got, want)

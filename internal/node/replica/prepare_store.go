@@ -25,14 +25,14 @@ var (
 // storePrepares durably writes, in one transaction, the requests that are new and within the quota. It sets skipped on
 // all others. It also stores the late shards of transactions that have committed already. The transactions must be
 // distinct. After an error, no request may be acknowledged.
-func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) error {
-	defer s.latch.lock(lists.Map(batch, func(q *checkedPrepare) dsv.TxID { return q.Tx })...)()
+func (s *Stager) storePrepares(ctx context.Context, batch ...*checkedPrepare) error {
+	defer s.shards.latch.lock(lists.Map(batch, func(q *checkedPrepare) dsv.TxID { return q.Tx })...)()
 	late, err := s.skipKnown(batch)
 	if err != nil {
 		return err
 	}
 	if len(late) > 0 {
-		if err := s.StoreRepaired(ctx, late); err != nil {
+		if err := s.shards.StoreRepaired(ctx, late); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (s *Shards) storePrepares(ctx context.Context, batch ...*checkedPrepare) er
 
 // skipKnown sets skipped on the requests whose transaction is decided or staged already, and returns the shards of
 // those that have committed. The caller holds their latches.
-func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
+func (s *Stager) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 	err := s.db.View(func(tx store.Txn) error {
 		for _, q := range batch {
 			status, earlier, err := s.lookupOutcomeAndStaged(tx, q.Tx)
@@ -78,9 +78,9 @@ func (s *Shards) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 }
 
 // lookupOutcomeAndStaged returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
-func (s *Shards) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
+func (s *Stager) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
 	status, err := meta.LookupTx(tx, t)
-	if err != nil || !s.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
+	if err != nil || !s.shards.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
 		return status, nil, err
 	}
 	staged, err := state.ReadStaged(tx, t)
@@ -89,21 +89,21 @@ func (s *Shards) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus
 
 // reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
 // writePrepares.
-func (s *Shards) reserve(q *checkedPrepare) error {
-	if s.tooEarly(q.Tx) {
+func (s *Stager) reserve(q *checkedPrepare) error {
+	if s.partitions.TooEarly(q.Tx) {
 		return ErrTooEarly
 	}
 	paths, err := state.ChangedBy(q.staged)
 	if err != nil {
 		return err
 	}
-	index := s.staged[q.Tx.Partition]
+	index := s.shards.staged[q.Tx.Partition]
 	// A KEEP changes no path, but it acknowledges a value that the overdue write would replace.
 	if slices.ContainsFunc(paths, index.blocked) || index.blocked(q.Path(0)) {
 		return ErrOverdue
 	}
 	size := int64(q.staged.Bytes)
-	if !s.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxStaged-size) {
+	if !s.shards.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxBytes-size) {
 		return ErrStagedFull
 	}
 	index.beginWrite(q.Tx, q.staged, paths, time.Now())
@@ -111,7 +111,7 @@ func (s *Shards) reserve(q *checkedPrepare) error {
 }
 
 // writePrepares durably stores the rows of all requests, or of none.
-func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) error {
+func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) error {
 	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
@@ -126,19 +126,19 @@ func (s *Shards) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 		return nil
 	})
 	for _, q := range batch {
-		s.staged[q.Tx.Partition].endWrite(q.Tx, err == nil)
+		s.shards.staged[q.Tx.Partition].endWrite(q.Tx, err == nil)
 		if err != nil {
-			s.counts.stagedBytes.Release(q.staged.Gateway, int64(q.staged.Bytes))
+			s.shards.counts.stagedBytes.Release(q.staged.Gateway, int64(q.staged.Bytes))
 			continue
 		}
-		s.counts.staged.Add(1)
-		s.counts.shards.Add(int64(len(q.rows) - 1))
+		s.shards.counts.staged.Add(1)
+		s.shards.counts.shards.Add(int64(len(q.rows) - 1))
 	}
 	return err
 }
 
 // lateShards returns the shards to store of a request that came after its COMMIT.
-func (s *Shards) lateShards(tx store.Txn, q *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
+func (s *Stager) lateShards(tx store.Txn, q *checkedPrepare, status meta.TxStatus) (late []Repaired, _ error) {
 	for i, b := range q.Shards {
 		// The caller was authorized to write only where an operation has shards, and the request may have
 		// another PREPARE than the one that committed.
@@ -152,7 +152,7 @@ func (s *Shards) lateShards(tx store.Txn, q *checkedPrepare, status meta.TxStatu
 		if !ok || v.Destroyed {
 			continue
 		}
-		if err := shard.Check(s.quorum, b, v.ShareSet, q.rank, v.Digests[q.rank]); err != nil {
+		if err := shard.Check(s.quorum, b, v.ShareSet, q.Rank, v.Digests[q.Rank]); err != nil {
 			return nil, err
 		}
 		late = append(late, Repaired{ShardRef: refOf(v), Shard: b})

@@ -74,12 +74,12 @@ func TestPrepareIsRefused(t *testing.T) {
 
 		h := c.Begin("app", create("K", "v"))
 		h.Tx.Partition = 7
-		_, err := n.Rep.Shards.DecodePrepare(h.Prepare().Bytes)
+		_, err := n.Rep.Partitions.DecodePrepare(h.Prepare().Bytes)
 		want("another partition than its namespace's", err, invalid)
 		h = c.Begin("app", create("K", "v"))
 		q := h.PrepareRequest(holder)
 		q.From = "n2"
-		_, err = n.Rep.Shards.Prepare(context.Background(), q)
+		_, err = n.Holder.Prepare(context.Background(), q)
 		want("from another node than its gateway", err, replica.ErrNotGateway)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.PrepareRequest(holder)
@@ -87,7 +87,7 @@ func TestPrepareIsRefused(t *testing.T) {
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
 		q.Prepare = meta.DecodePrepare(b)
-		_, err = n.Rep.Shards.Prepare(context.Background(), q)
+		_, err = n.Holder.Prepare(context.Background(), q)
 		want("under the id of another gateway", err, replica.ErrNotGateway)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
@@ -97,16 +97,16 @@ func TestPrepareIsRefused(t *testing.T) {
 		} {
 			q = h.PrepareRequest(holder)
 			q.Shards = [][]byte{s}
-			_, err = n.Rep.Shards.Prepare(context.Background(), q)
+			_, err = n.Holder.Prepare(context.Background(), q)
 			want(name, err, invalid)
 		}
 		q.Shards = nil
-		_, err = n.Rep.Shards.Prepare(context.Background(), q)
+		_, err = n.Holder.Prepare(context.Background(), q)
 		want("nothing", err, invalid)
 
 		q = c.Begin("app", create("K", "v")).PrepareRequest(holder)
 		q.Msg.Ops[0].PaddedSize = 1 << 31
-		_, err = n.Rep.Shards.Prepare(context.Background(), q)
+		_, err = n.Holder.Prepare(context.Background(), q)
 		want("another size than that of the shard", err, invalid)
 
 		lost := c.Begin("app", update("LOST", "v"))
@@ -165,7 +165,7 @@ func TestPrepareTwice(t *testing.T) {
 		// Another gateway who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.PrepareRequest(0)
 		q.From = "n5"
-		if _, err := c.Nodes[0].Rep.Shards.Prepare(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
+		if _, err := c.Nodes[0].Holder.Prepare(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another gateway under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
@@ -189,8 +189,8 @@ func TestPrepareTwice(t *testing.T) {
 func TestOnlyTheGatewayMayAbort(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).PrepareAt(0)
-		rep := c.Nodes[0].Rep
-		if err := rep.Shards.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
+		rep, holder := c.Nodes[0].Rep, c.Nodes[0].Holder
+		if err := holder.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
 		}
 		if st := rep.Inspector.Stats(); st.Staged != 1 || st.Shards != 1 {
@@ -217,7 +217,7 @@ func TestOnlyTheGatewayMayAbort(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Shards.Abort(context.Background(), core.Gateway, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := holder.Abort(context.Background(), core.Gateway, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -243,7 +243,7 @@ func TestDecisionMovesRows(t *testing.T) {
 		}
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
-		missingShards, _, err := other.Rep.Shards.Missing(0, nil, 10)
+		missingShards, _, err := other.Rep.Repairs.Missing(0, nil, 10)
 		if err != nil || len(missingShards) != 1 || missingShards[0].Set != h1.Set(0) || missingShards[0].Version != 1 || missingShards[0].State != state.ShardMissing {
 			t.Fatalf("missing shards %+v, %v", missingShards, err)
 		}
@@ -281,7 +281,7 @@ func TestPrepareRacesDecision(t *testing.T) {
 			var wg sync.WaitGroup
 			var err error
 			q := h.PrepareRequest(4)
-			wg.Go(func() { _, err = n.Rep.Shards.Prepare(context.Background(), q) })
+			wg.Go(func() { _, err = n.Holder.Prepare(context.Background(), q) })
 			n.Applied(0, h.Commit())
 			wg.Wait()
 			a, ferr := h.Fetch(4, 0)
@@ -311,14 +311,14 @@ func TestPrepareWhoseCallerLeaves(t *testing.T) {
 			h := c.Begin("app", create("K", "v"))
 			ctx, cancel := context.WithCancel(context.Background())
 			var wg sync.WaitGroup
-			wg.Go(func() { _, _ = n.Rep.Shards.Prepare(ctx, h.PrepareRequest(0)) })
+			wg.Go(func() { _, _ = n.Holder.Prepare(ctx, h.PrepareRequest(0)) })
 			if i%2 == 0 {
 				wg.Go(cancel)
 			}
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Shards.Abort(ctx, core.Gateway, h.Tx) })
+			wg.Go(func() { _ = n.Holder.Abort(ctx, core.Gateway, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}

@@ -44,7 +44,7 @@ func TestHelp(t *testing.T) {
 			if change != nil {
 				change(&q)
 			}
-			return n.Rep.Shards.HelpRepair(context.Background(), holders[from], q)
+			return n.Holder.HelpRepair(context.Background(), holders[from], q)
 		}
 		parts, err := ask(0, nil)
 		if err != nil || len(parts) != 5 {
@@ -87,7 +87,7 @@ func TestHelpByShareSet(t *testing.T) {
 		}
 		gives := func(key string, set dsv.ShareSet) bool {
 			q.Missing = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
-			parts, err := n.Rep.Shards.HelpRepair(t.Context(), c.Nodes[4].ID, q)
+			parts, err := n.Holder.HelpRepair(t.Context(), c.Nodes[4].ID, q)
 			c.Must(err)
 			return len(parts[0].GetPart()) > 0
 		}
@@ -120,7 +120,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			_, err := n.Rep.Shards.HelpRepair(ctx, holders[rank], q)
+			_, err := n.Holder.HelpRepair(ctx, holders[rank], q)
 			return err
 		}
 		greedy, other := (own+1)%5, (own+2)%5
@@ -152,7 +152,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		liar, at := c.ReplaceStore(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
-		parts, err := n.Rep.Shards.HelpRepair(context.Background(), holders[0], replica.RepairRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
+		parts, err := n.Holder.HelpRepair(context.Background(), holders[0], replica.RepairRequest{Missing: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
 			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.Identity.ID(), 3: n.Rep.Identity.ID()}})
 		if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 			t.Fatalf("%v, %v", parts, err)

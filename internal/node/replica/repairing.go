@@ -50,23 +50,6 @@ func (s *Shards) countMissing(change int64, noted FirstDue) {
 	}
 }
 
-// RescanDue runs scan, which goes through all missing shards, and learns from it when the first is due. Only one may
-// run at a time.
-func (s *Shards) RescanDue(scan func() FirstDue) {
-	s.due.mu.Lock()
-	s.due.sinceRescan = FirstDue{}
-	s.due.mu.Unlock()
-
-	first := scan()
-
-	s.due.mu.Lock()
-	defer s.due.mu.Unlock()
-	first.Merge(s.due.sinceRescan)
-	if s.counts.missing.Load() > 0 {
-		s.due.first = first
-	}
-}
-
 // anyDue reports whether a missing shard is due for repair. One that is on its way or postponed is not.
 func (s *Shards) anyDue() bool {
 	if s.counts.missing.Load() <= 0 {

@@ -91,6 +91,8 @@ type Replica struct {
 	Appender   *Appender
 	Notifier   *Notifier
 	Shards     *Shards
+	Stager     *Stager
+	Repairs    *Repairs
 	Identity   *StoreIdentity
 	Sync       *SyncMonitor
 	Freshness  *Freshness
@@ -99,6 +101,7 @@ type Replica struct {
 	Inspector  *Inspector
 	Recent     *RecentRecords
 	Gossip     *ProgressGossip
+	Origins    *Origins
 
 	env           *env
 	holderChanges *holderTracker
@@ -130,7 +133,7 @@ func New(cfg Config) (*Replica, error) {
 		Lifecycle: newLifecycle(e.logger),
 		env:       e,
 	}
-	r.Database = newDatabase(cfg.Store, r.Lifecycle.fail)
+	r.Database = newDatabase(cfg.Store, cfg.Partitions, r.Lifecycle.fail)
 	r.Partitions = newPartitions(e, cfg.Partitions, r.Lifecycle, r.Health)
 	identity, err := openIdentity(e, cfg, r.Database, r.Partitions)
 	if err != nil {
@@ -161,12 +164,31 @@ func (r *Replica) assemble(cfg Config) {
 	r.Appender = newAppender(e, life, partitions, r.Health)
 	r.Notifier = newNotifier(partitions)
 	r.holderChanges = newHolderTracker(e, life.tasks, db, partitions, r.Identity)
-	r.Shards = newShards(e, cfg, db, partitions, r.Identity, r.holderChanges, r.Health)
+	r.Shards = newShards(e, cfg, db, partitions, r.Identity, r.Health)
+	r.Stager = &Stager{
+		env:           e,
+		db:            db,
+		partitions:    partitions,
+		shards:        r.Shards,
+		holderChanges: r.holderChanges,
+		signer:        &ackSigner{keys: r.Identity.keys, roots: r.Shards.roots},
+		maxBytes:      cfg.StagedBytes,
+	}
+	r.Repairs = &Repairs{env: e, db: db, partitions: partitions, shards: r.Shards}
+	r.Origins = &Origins{env: e, db: db, partitions: partitions, identity: r.Identity}
 	r.Recent = &RecentRecords{partitions: partitions}
 	r.Sync = &SyncMonitor{env: e, partitions: partitions, identity: r.Identity, health: r.Health, recent: r.Recent}
 	r.puller = newPuller(e, life.tasks, partitions, r.Identity, r.Health)
 	r.Gossip = r.puller.progress
-	r.scrubber = &scrubber{env: e, db: db, partitions: partitions, identity: r.Identity, shards: r.Shards, onChecked: cfg.OnChecked}
+	r.scrubber = &scrubber{
+		env:        e,
+		db:         db,
+		partitions: partitions,
+		identity:   r.Identity,
+		shards:     r.Shards,
+		repairs:    r.Repairs,
+		onChecked:  cfg.OnChecked,
+	}
 	r.joiner = &joiner{
 		env:         e,
 		partitions:  partitions,
@@ -256,6 +278,7 @@ func (r *Replica) assembleServices() {
 		sync:       r.Sync,
 		applier:    r.applier,
 		scrubber:   r.scrubber,
+		evictor:    &evictor{db: r.Database, partitions: r.Partitions, shards: r.Shards},
 	}
 }
 
@@ -324,7 +347,7 @@ func (r *Replica) Start(peers Peers) {
 		r.scrubber.run,
 		r.verifyLoop,
 		r.Settings.cacheLoop,
-		r.Shards.noteMissingLoop,
+		r.Repairs.noteMissingLoop,
 		func(ctx context.Context) { r.holderChanges.run(ctx, peers) },
 		func(ctx context.Context) { r.puller.run(ctx, peers) },
 	)

@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"sync"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/internal/store"
@@ -14,37 +12,13 @@ import (
 
 // AttachedTo returns the secret to which the rotation record at path is attached, as tx sees it. It returns false if
 // path is not an attached rotation record.
-func (s *Shards) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error) {
-	if _, may := s.db.rotationRecords.namespaces.Load(path.NS); !may {
+func (db *Database) AttachedTo(tx store.Txn, path dsv.Path) (dsv.Path, bool, error) {
+	if _, may := db.rotationRecords.namespaces.Load(path.NS); !may {
 		return dsv.Path{}, false, nil
 	}
-	labels, err := meta.LookupLabels(tx, s.partitions.PartitionOf(path.NS), path)
+	labels, err := meta.LookupLabels(tx, cachedPartitionOf(path.NS, db.partitions), path)
 	secret, isAttached := attachment.SecretOf(path, labels)
 	return secret, isAttached, err
-}
-
-// checkRotationRecords refuses the shards of an attached rotation record, unless the caller may read the secret that it
-// is attached to through a gateway.
-func (s *Shards) checkRotationRecords(tx store.Txn, q FetchRequest) error {
-	if q.Caller == nil || q.Probe {
-		return nil
-	}
-	check := func(path dsv.Path) error {
-		secret, isAttached, err := s.AttachedTo(tx, path)
-		if !isAttached {
-			return err
-		}
-		return cmp.Or(q.Caller.AllowFetch(auth.Read, secret), auth.CheckOrdinary(s.partitions.Protected(), secret.NS))
-	}
-	for _, ref := range q.Batch {
-		if err := check(ref.Path); err != nil {
-			return err
-		}
-	}
-	if q.Set.IsZero() {
-		return nil
-	}
-	return check(q.Path)
 }
 
 // rotationRecordIndex lists the namespaces that may have an attached rotation record, so that reads in other namespaces

@@ -41,6 +41,7 @@ type scrubber struct {
 	partitions *Partitions
 	identity   *StoreIdentity
 	shards     *Shards
+	repairs    *Repairs
 	onChecked  func() // may be nil
 }
 
@@ -74,7 +75,7 @@ func (s *scrubber) scrubAfterCrash(ctx context.Context) bool {
 
 // scrubNewRank finds the missing shards of a partition, if this node has just got a rank there.
 func (s *scrubber) scrubNewRank(ctx context.Context, p *partitionState) error {
-	if !p.newRank.Load() || !s.identity.joined(p.id) {
+	if !p.newRank.Load() || !s.identity.Joined(p.id) {
 		return nil
 	}
 	if p.conf.Load().Rank(p.id, s.node) < 0 { // The applier may not have published the CONFIG yet.
@@ -93,7 +94,7 @@ func (s *scrubber) scrubNewRank(ctx context.Context, p *partitionState) error {
 // scrub checks each partition, once this store has joined it or it has stopped. It reports whether it came to the end.
 func (s *scrubber) scrub(ctx context.Context, pace pace) bool {
 	for _, p := range s.partitions.data {
-		for !s.identity.joined(p.id) && !p.stopped() {
+		for !s.identity.Joined(p.id) && !p.stopped() {
 			if !sleep.For(ctx, joinInterval) {
 				return false
 			}
@@ -165,7 +166,7 @@ func (s *scrubber) scrubPage(
 		return nil, err
 	}
 	if len(missing) > 0 {
-		if err := s.shards.NoteMissing(ctx, missing...); err != nil {
+		if err := s.repairs.NoteMissing(ctx, missing...); err != nil {
 			return nil, err
 		}
 	}

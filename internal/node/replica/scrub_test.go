@@ -54,7 +54,7 @@ func TestScrub(t *testing.T) {
 		n.Rep.AwaitScrub()
 		reasons := map[string]state.ShardState{}
 		for p := range 3 {
-			missingShards, _, err := n.Rep.Shards.Missing(dsv.Partition(p), nil, 100)
+			missingShards, _, err := n.Rep.Repairs.Missing(dsv.Partition(p), nil, 100)
 			c.Must(err)
 			for _, h := range missingShards {
 				reasons[h.Path.NS.String()+h.Path.Key.String()] = h.State
@@ -162,7 +162,7 @@ func TestScrubBesideUpdates(t *testing.T) {
 			u.PrepareAt(0, 1, 2, 3, 4)
 			go func() {
 				path := core.Path("app", "K"+string(rune('A'+i)))
-				done <- n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: path, Version: 1})
+				done <- n.Rep.Repairs.NoteMissing(context.Background(), state.ShardRef{Path: path, Version: 1})
 			}()
 			n.Applied(0, u.Commit())
 		}
@@ -191,7 +191,7 @@ func TestFetchFindsMissingShards(t *testing.T) {
 			c.Must(err)
 			return tx.Put(shardKey(b.Set(0)), []byte("rubbish"))
 		})
-		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "GOOD"), Version: 1}))
+		c.Must(n.Rep.Repairs.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "GOOD"), Version: 1}))
 		if got := n.Rep.Inspector.Stats().Missing; got != 0 {
 			t.Errorf("%d missing shards of a good shard", got)
 		}
@@ -211,7 +211,7 @@ func TestFetchFindsMissingShards(t *testing.T) {
 			}
 			return nil
 		})
-		missingShards, _, _ := n.Rep.Shards.Missing(0, nil, 10)
+		missingShards, _, _ := n.Rep.Repairs.Missing(0, nil, 10)
 		states := map[dsv.ShareSet]state.ShardState{} // missing shards come in the order of their share sets, which is random here
 		for _, h := range missingShards {
 			states[h.Set] = h.State
@@ -219,11 +219,11 @@ func TestFetchFindsMissingShards(t *testing.T) {
 		if len(missingShards) != 2 || states[a.Set(0)] != state.ShardMissing || states[b.Set(0)] != state.ShardDamaged {
 			t.Errorf("%+v", missingShards)
 		}
-		page, next, err := n.Rep.Shards.Missing(0, nil, 1)
+		page, next, err := n.Rep.Repairs.Missing(0, nil, 1)
 		if err != nil || len(page) != 1 || next == nil {
 			t.Fatalf("a page of one: %v, %v", page, err)
 		}
-		if rest, next, err := n.Rep.Shards.Missing(0, next, 1); err != nil || len(rest) != 1 || next != nil || rest[0].Path == page[0].Path {
+		if rest, next, err := n.Rep.Repairs.Missing(0, next, 1); err != nil || len(rest) != 1 || next != nil || rest[0].Path == page[0].Path {
 			t.Errorf("the next page: %v, %v", rest, err)
 		}
 	})
@@ -241,7 +241,7 @@ func TestFetchingAMissingShardAgain(t *testing.T) {
 			_, err2 := tx.Delete(shardKey(other.Set(0)))
 			return errors.Join(err1, err2)
 		})
-		c.Must(n.Rep.Shards.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "A"), Version: 1}))
+		c.Must(n.Rep.Repairs.NoteMissing(context.Background(), state.ShardRef{Path: core.Path("app", "A"), Version: 1}))
 		busy, err := n.Store.Begin(context.Background(), store.ReadWriteReserve)
 		c.Must(err)
 		for range 300 {

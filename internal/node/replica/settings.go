@@ -36,7 +36,7 @@ type Settings struct {
 func (se *Settings) SettingScope() (dsv.SettingScope, error) {
 	conf := se.partitions.control.conf.Load()
 	if conf == nil {
-		return dsv.SettingScope{}, errUnconfigured
+		return dsv.SettingScope{}, ErrUnconfigured
 	}
 	return conf.Scope(), se.health.CanAuthenticate()
 }

@@ -11,40 +11,34 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
-// Shards stages, serves and removes the shards of this node, and knows which of them are missing. It is safe for
-// concurrent use.
+// Shards has the rows of this node's shards, and what is kept in memory about them. It is safe for concurrent use.
 //
-// A shard is staged (prepare.go), kept or removed when its transaction is decided (decide.go), and fetched by reads
-// (fetch.go). A missing shard is noted (missing.go), and repaired with the help of other holders (repair_help.go). The
-// shard of a trimmed version stays a while for backups (keep.go).
+// A shard that the [Stager] has stored is kept or removed when its transaction is decided (decide.go), and fetched by
+// reads (fetch.go). One that is missing is noted until its repair (missing.go). The shard of a trimmed version stays a
+// while for backups (keep.go).
 type Shards struct {
 	*env
-	db            *Database
-	partitions    *Partitions
-	identity      *StoreIdentity
-	holderChanges *holderTracker
-	health        *health.Monitor
+	db         *Database
+	partitions *Partitions
+	identity   *StoreIdentity
+	health     *health.Monitor
 
 	cipher   *state.ShardCipher
 	latch    *latches
 	roots    *rootCache
-	signer   *ackSigner
 	prepares prepareCache
 
-	staged    []*stagedIndex // by partition
-	maxStaged int64          // bytes
-	counts    counters
-	kept      keptShards
-	due       dueTracker
+	staged []*stagedIndex // by partition
+	counts counters
+	kept   keptShards
+	due    dueTracker
 
 	reported chan state.ShardRef // missing shards that reads have found, for noteMissingLoop
-	helping  limit.Queue         // one call of HelpRepair for each member at a time
 
 	clearPending atomic.Bool // there may be work for clearDestroyed
 	clearRunning atomic.Bool // clearDestroyed has taken that work, and not finished it
@@ -75,24 +69,18 @@ type freedQuota struct {
 	bytes   uint32
 }
 
-func newShards(
-	e *env, cfg Config, db *Database, partitions *Partitions, identity *StoreIdentity, holderChanges *holderTracker, h *health.Monitor,
-) *Shards {
-	roots := newRootCache(e.clusterID)
+func newShards(e *env, cfg Config, db *Database, partitions *Partitions, identity *StoreIdentity, h *health.Monitor) *Shards {
 	s := &Shards{
-		env:           e,
-		db:            db,
-		partitions:    partitions,
-		identity:      identity,
-		holderChanges: holderChanges,
-		health:        h,
-		cipher:        state.NewShardCipher(cfg.ShardCipherKey, e.node),
-		latch:         &latches{last: map[dsv.TxID]chan struct{}{}},
-		roots:         roots,
-		signer:        &ackSigner{keys: identity.keys, roots: roots},
-		prepares:      newPrepareCache(),
-		maxStaged:     cfg.StagedBytes,
-		reported:      make(chan state.ShardRef, maxReported),
+		env:        e,
+		db:         db,
+		partitions: partitions,
+		identity:   identity,
+		health:     h,
+		cipher:     state.NewShardCipher(cfg.ShardCipherKey, e.node),
+		latch:      &latches{last: map[dsv.TxID]chan struct{}{}},
+		roots:      newRootCache(e.clusterID),
+		prepares:   newPrepareCache(),
+		reported:   make(chan state.ShardRef, maxReported),
 	}
 	for range partitions.data {
 		s.staged = append(s.staged, newStagedIndex())
@@ -220,12 +208,6 @@ func (s *Shards) detectUndecided() *health.Finding {
 		"the brokers are withholding its record", t)
 }
 
-// LastVersion returns the number of a secret's last version here, or 0 if it has none or cannot be read.
-func (s *Shards) LastVersion(path dsv.Path) uint64 {
-	p := s.partitions.PartitionOf(path.NS)
-	secret, _ := Read(s.db, func(tx store.Txn) (*metapb.SecretRow, error) {
-		secret, _, err := meta.LookupSecret(tx, p, path)
-		return secret, err
-	})
-	return secret.GetLastVersion()
+func refOf(v meta.Version) state.ShardRef {
+	return state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}
 }

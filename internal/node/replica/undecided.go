@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 )
@@ -47,6 +48,13 @@ func (s *Shards) Undecided(q FetchRequest) FetchResponse {
 		a.Effects = append(a.Effects, effect)
 	}
 	return a
+}
+
+// LimitsStaged reports whether a change of the limits of a namespace, or of one above it, is staged.
+func (s *Shards) LimitsStaged(ns dsv.Namespace) bool {
+	return slices.ContainsFunc(meta.Lineage(ns), func(ns dsv.Namespace) bool {
+		return s.staged[s.partitions.PartitionOf(ns)].hasPath(dsv.Path{NS: ns})
+	})
 }
 
 // effect returns what a transaction would do to a secret, or to its namespace if key is zero.

@@ -36,6 +36,7 @@ type upkeep struct {
 	sync       *SyncMonitor
 	applier    *applier
 	scrubber   *scrubber
+	evictor    *evictor
 }
 
 // gcLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit. It
@@ -46,7 +47,7 @@ func (u *upkeep) gcLoop(ctx context.Context) {
 		if err := u.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
 			u.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}
-		if err := u.shards.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
+		if err := u.evictor.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			u.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
 		}
 		for _, p := range u.partitions.data {

@@ -109,7 +109,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 			return res, err
 		}
 		if try > 0 && errors.Is(err, errLocked) {
-			if err := r.shards.CheckUnlocked(req.NS); err != nil {
+			if err := r.db.CheckUnlocked(req.NS); err != nil {
 				return res, err
 			}
 		}
@@ -218,7 +218,7 @@ func (a *attempt) buildPrepare(conf *meta.Config) error {
 	if b, a.shards, err = a.req.Seal(conf, a.txid, a.r.member.Node, basis); err != nil {
 		return err
 	}
-	a.prepare, err = a.r.shards.DecodePrepare(b)
+	a.prepare, err = a.r.partitions.DecodePrepare(b)
 	return err
 }
 

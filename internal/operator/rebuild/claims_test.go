@@ -135,7 +135,7 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 			v[len(v)-1] ^= 1
 			return tx.Put(rows[0].Key, v)
 		})(n.Store)
-		a.Must(n.Rep.Shards.NoteMissing(t.Context(), state.ShardRef{Path: k, Version: 1}))
+		a.Must(n.Rep.Repairs.NoteMissing(t.Context(), state.ShardRef{Path: k, Version: 1}))
 		if n.Rep.Inspector.Stats().Missing != 1 {
 			t.Fatal("no missing shard")
 		}

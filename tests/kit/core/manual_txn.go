@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -94,7 +95,7 @@ func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Manual
 	for i, o := range ops {
 		if meta.Destroys(o.Kind) && !o.Unbounded {
 			synctest.Wait() // until the writes before it are applied
-			h.ops[i].known = new(c.running().Rep.Shards.LastVersion(Path(ns, o.Key)))
+			h.ops[i].known = new(c.running().Rep.Database.LastVersion(Path(ns, o.Key)))
 		}
 		if !meta.HasShards(o.Kind) {
 			continue
@@ -156,7 +157,7 @@ func (h *ManualTxn) PrepareRequest(i int) replica.PrepareRequest {
 
 // TryPrepareAt prepares the transaction at node i, and keeps its acknowledgement.
 func (h *ManualTxn) TryPrepareAt(i int) error {
-	ack, err := h.c.Nodes[i].Rep.Shards.Prepare(context.Background(), h.PrepareRequest(i))
+	ack, err := h.c.Nodes[i].Holder.Prepare(context.Background(), h.PrepareRequest(i))
 	if err == nil {
 		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}
@@ -199,7 +200,7 @@ func (h *ManualTxn) Commit() int64 {
 
 // Abort aborts the transaction at node i.
 func (h *ManualTxn) Abort(i int) error {
-	return h.c.Nodes[i].Rep.Shards.Abort(context.Background(), h.from, h.Tx)
+	return h.c.Nodes[i].Holder.Abort(context.Background(), h.from, h.Tx)
 }
 
 // PrepareAndCommit prepares the transaction at all running holders, appends its COMMIT, and returns that offset.
@@ -234,5 +235,5 @@ func (h *ManualTxn) Fetch(i, op int) (replica.FetchResponse, error) {
 		}
 		return err
 	})
-	return h.c.Nodes[i].Rep.Shards.Fetch(context.Background(), q)
+	return h.c.Nodes[i].Holder.FetchOwn(context.Background(), q, audit.Caller{})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -49,6 +50,7 @@ type Node struct {
 	Peers   *peer.Peers
 	Rep     *replica.Replica
 	Logins  *login.Service
+	Holder  *holder.Holder
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
 	Gateway *gateway.Gateway
@@ -128,8 +130,7 @@ func (n *Node) Open(rc replica.Config) error {
 	if err != nil {
 		return err
 	}
-	n.Peers = peer.NewPeers(n.ID)
-	n.Peers.Describe = n.describe
+	n.Peers = peer.NewPeers(peer.Config{Self: n.ID, Describe: n.describe})
 	members := map[dsv.NodeID]string{}
 	for _, m := range c.Nodes {
 		members[m.ID] = m.Host + ":1"
@@ -137,15 +138,6 @@ func (n *Node) Open(rc replica.Config) error {
 	n.Pool = peer.NewPool(peer.PoolConfig{Self: n.ID, Members: members, Listener: l, Handler: n.serve, Stores: n.Peers.Stores, Logger: c.log,
 		Dial: c.Net.DialFrom(n.Host)})
 	n.Peers.SetPool(n.Pool)
-	n.Peers.SetLocal(&peer.Local{
-		Member:     n.Rep.Member,
-		Database:   n.Rep.Database,
-		Partitions: n.Rep.Partitions,
-		Shards:     n.Rep.Shards,
-		Identity:   n.Rep.Identity,
-		Inspector:  n.Rep.Inspector,
-		Recent:     n.Rep.Recent,
-	})
 	n.Logins, err = login.New(login.Config{
 		Member:     n.Rep.Member,
 		Health:     n.Rep.Health,
@@ -158,6 +150,18 @@ func (n *Node) Open(rc replica.Config) error {
 		Logger:     c.log,
 	})
 	c.Must(err)
+	n.Holder = holder.New(holder.Config{
+		Member:     n.Rep.Member,
+		Log:        n.Rep.Log,
+		Health:     n.Rep.Health,
+		Database:   n.Rep.Database,
+		Partitions: n.Rep.Partitions,
+		Identity:   n.Rep.Identity,
+		Shards:     n.Rep.Shards,
+		Stager:     n.Rep.Stager,
+		Repairs:    n.Rep.Repairs,
+		Logins:     n.Logins,
+	})
 	n.Runner = txn.New(txn.Config{
 		Member:     n.Rep.Member,
 		Log:        n.Rep.Log,
@@ -181,10 +185,21 @@ func (n *Node) Open(rc replica.Config) error {
 		Database:      n.Rep.Database,
 		Partitions:    n.Rep.Partitions,
 		Shards:        n.Rep.Shards,
+		Repairs:       n.Rep.Repairs,
 		Inspector:     n.Rep.Inspector,
 		Peers:         n.Peers,
 		TriggerBuffer: buffer,
 		Logger:        c.log,
+	})
+	n.Peers.SetLocal(&peer.Local{
+		Partitions: n.Rep.Partitions,
+		Identity:   n.Rep.Identity,
+		Inspector:  n.Rep.Inspector,
+		Recent:     n.Rep.Recent,
+		Origins:    n.Rep.Origins,
+		Holder:     n.Holder,
+		Logins:     n.Logins,
+		Repair:     n.Repair.RepairForRead,
 	})
 	n.Gateway = gateway.New(n.GatewayConfig(noProbe{}))
 	n.Pool.Start(context.Background())
@@ -222,6 +237,7 @@ func (n *Node) GatewayConfig(probe status.NodeView) gateway.Config {
 		Clock:      n.Rep.Clock,
 		Settings:   n.Rep.Settings,
 		Peers:      n.Peers,
+		Holder:     n.Holder,
 		Runner:     n.Runner,
 		Repair:     n.Repair,
 		Logins:     n.Logins,
@@ -328,7 +344,7 @@ func (n *Node) closeAbove() {
 	if err := n.Log.Close(); err != nil {
 		n.c.T.Errorf("close %s: %v", n.ID, err)
 	}
-	n.Log, n.Pool, n.Peers, n.Rep, n.Runner, n.Repair, n.Gateway = nil, nil, nil, nil, nil, nil, nil
+	n.Log, n.Pool, n.Peers, n.Rep, n.Holder, n.Runner, n.Repair, n.Gateway = nil, nil, nil, nil, nil, nil, nil, nil
 }
 
 // Crash ends the process as a kill does: its connections break, and its store

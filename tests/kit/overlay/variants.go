@@ -141,7 +141,7 @@ var Variants = []Variant{
 		{"internal/node/replica/repair_help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/node/replica/prepare.go", "row := s.cipher.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.cipher.Seal(`}}},
+		{"internal/node/replica/prepare.go", "row := s.shards.cipher.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.shards.cipher.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/node/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},

@@ -161,7 +161,7 @@ func TestTheGatewayCannotAbort(t *testing.T) {
 				prepare.EndToEnd = true
 				prepare.Account = "token:0000000000000000"
 			}
-			_, err := c.Nodes[1].Rep.Shards.Prepare(t.Context(), prepare)
+			_, err := c.Nodes[1].Holder.Prepare(t.Context(), prepare)
 			must(t, err)
 			if err := write.Abort(1); (dsv.KindOf(err) == dsv.KindDenied) != endToEnd {
 				t.Errorf("an abort in %s gives %v", ns, err)

@@ -1,4 +1,4 @@
-package replica
+package holder
 
 import (
 	"cmp"
@@ -7,23 +7,14 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/replica"
 )
-
-// Protected returns the protected prefixes by the newest CONFIG of any partition, so a control topic that lags hides
-// none. The caller must not change them.
-func (ps *Partitions) Protected() dsv.Protected {
-	newest := ps.newestConfig()
-	if newest.Generation < ps.env.log.Generation() { // The snapshots of a rebuilt log may be older than this node's shards.
-		return newest.Protected.With(ps.protectedBefore...)
-	}
-	return newest.Protected
-}
 
 // checkProtection refuses an ordinary write under a protected prefix, and an end-to-end write of a value outside of
 // one. conf is the CONFIG of the PREPARE's epoch. This cannot be checked together with the caller's rights, because the
 // holder may reach that epoch only afterwards.
-func (s *Shards) checkProtection(q PrepareRequest, conf *meta.Config) error {
-	check, protected := checkOrdinaryOp, s.partitions.Protected()
+func (h *Holder) checkProtection(q replica.PrepareRequest, conf *meta.Config) error {
+	check, protected := checkOrdinaryOp, h.partitions.Protected()
 	if q.EndToEnd {
 		check, protected = checkEndToEndOp, conf.Protected
 	}
@@ -61,14 +52,4 @@ func checkEndToEndOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) er
 func movedTo(o *metapb.Op) dsv.Namespace {
 	ns, _ := dsv.ParseNamespace(o.GetOptions().GetMovedTo().GetNamespace()) // DecodePrepare has checked it.
 	return ns
-}
-
-// checkFetcher refuses an ordinary caller under a protected prefix. Call it after the snapshot is taken: a shard that
-// was staged under the protection is then never checked against an older list of prefixes.
-func (s *Shards) checkFetcher(q FetchRequest) error {
-	aboutMounts := q.Mounts && q.Path.Key.IsZero()
-	if q.EndToEnd || aboutMounts {
-		return nil
-	}
-	return auth.CheckOrdinary(s.partitions.Protected(), q.Path.NS)
 }
