@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // verbOperations names what a caller is about to do by the verbs that it needs.
@@ -60,17 +61,20 @@ func (r *quorumRead) auditFetch(err error) {
 	if r.request.Set.IsZero() {
 		return
 	}
-	e := audit.Entry{
-		Operation: cmp.Or(r.q.purpose, dsv.AuditRead),
-		Outcome:   audit.OutcomeOf(err),
-		Path:      r.q.path,
-		Set:       r.request.Set,
-		Version:   r.request.Version,
-	}
+	e := fetchEntry(state.ShardRef{Path: r.q.path, Version: r.request.Version, Set: r.request.Set}, r.q.compare, err)
 	if r.request.Set != r.match.shareSet() {
 		e.Outcome = dsv.AuditSuperseded
 	}
-	r.q.session.Recorder.Record(e)
+	r.session.Recorder.Record(e)
+}
+
+// fetchEntry returns the audit record for the fetch of a version's shards. compare is as in query.
+func fetchEntry(ref state.ShardRef, compare *comparison, err error) audit.Entry {
+	e := audit.Entry{Operation: dsv.AuditRead, Outcome: audit.OutcomeOf(err), Path: ref.Path, Set: ref.Set, Version: ref.Version}
+	if compare != nil {
+		e.Operation = dsv.AuditCompare
+	}
+	return e
 }
 
 // kindOperations names the operations of the log. All others change labels, limits or mounts.

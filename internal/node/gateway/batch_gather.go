@@ -6,34 +6,85 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/request"
+	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // batchHedgeDelay is how long a batch waits for a reply before it asks the other holders.
 const batchHedgeDelay = time.Second / 4
 
-// batchRead reads small values of one namespace with one message to each holder. Their versions are already known, so
-// unlike a quorumRead it does not confirm that this node is up to date.
-type batchRead struct {
-	secrets *Secrets
-	session *Session
-	wanted  []wantedValue
-	shards  []combiner // for each wanted value
-	holders []dsv.NodeID
-	quorum  dsv.Quorum
+// minBatchTransit is the least that each read of a batch counts against maxTransit, because a holder accepts only a
+// limited number of requests from one node.
+const minBatchTransit = maxTransit / 128
 
-	gathering *peer.Gathering
-	replies   []replica.FetchResponse // own the bytes of the shards
-	holderErr error                   // the error of one holder; a denial takes precedence
+// wantedValue is a value that a batch has to read.
+type wantedValue struct {
+	version *meta.Version
+	dst     *dsv.Secret
+	reading *repair.ReadResult // receives the states of the value's shards
+	index   int                // of its query, counted from 1
+	compare *comparison        // as in query
 }
 
-// readBatched fills in up to peer.MaxBatch small values. answered is as for readValues.
+// batchError turns an error in reading this value into the error of the whole batch.
+func (w wantedValue) batchError(err error) error {
+	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
+		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
+	}
+	return dsv.AtIndex(request.WithOp(err, "batch", w.version.Path.String()), w.index)
+}
+
+// readValues fills in values of one namespace. It reads the small ones in batches, and each other one by itself.
+// answered has the ranks of the holders that have just answered.
+func (sec *Secrets) readValues(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentGets)
+	var small []wantedValue
+	for _, w := range wanted {
+		if len(wanted) > 1 && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {
+			small = append(small, w)
+		} else {
+			group.Go(func() error { return sec.readSingle(ctx, s, w) })
+		}
+	}
+	for part := range slices.Chunk(small, peer.MaxBatch) {
+		group.Go(func() error { return sec.readBatched(ctx, s, part, answered) })
+	}
+	return group.Wait()
+}
+
+func (sec *Secrets) readSingle(ctx context.Context, s *Session, w wantedValue) error {
+	r, err := sec.read(ctx, &query{
+		path:      w.version.Path,
+		session:   s,
+		verb:      auth.Read,
+		lookup:    sec.storedVersionLookup(w.version.Path, w.version.Number),
+		fresh:     true,
+		needValue: true,
+		compare:   w.compare,
+		inBatch:   true,
+	})
+	*w.dst = r.value
+	w.reading.States = r.states
+	if err != nil {
+		return w.batchError(err)
+	}
+	return nil
+}
+
+// readBatched fills in up to peer.MaxBatch small values with one fetch. Their versions are known, so it confirms
+// nothing. answered is as for readValues.
 func (sec *Secrets) readBatched(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
 	ns := wanted[0].version.Path.NS
 	holders, err := sec.partitions.Holders(ns)
@@ -45,145 +96,84 @@ func (sec *Secrets) readBatched(ctx context.Context, s *Session, wanted []wanted
 		return wanted[0].batchError(err)
 	}
 	defer release()
-	r := &batchRead{secrets: sec, session: s, wanted: wanted, holders: holders, quorum: sec.member.Quorum}
-	if err := r.reauthorize(ctx); err != nil {
+	if err := sec.reauthorizeValues(ctx, s, wanted); err != nil {
 		return err
 	}
-	if reachable := lists.Count(holders, sec.peers.Reachable); reachable < r.quorum.K {
-		return wanted[0].batchError(r.asQuorumRead(0).notEnoughShardsError(reachable))
+
+	f := sec.newFetch(s, holders)
+	defer f.close()
+	f.values = make([]combiner, len(wanted))
+	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, ShardOnly: true, Batch: make([]state.ShardRef, len(wanted))}
+	shardSize := 0
+	for i, w := range wanted {
+		f.values[i] = newCombiner(w.version.Path, w.version)
+		req.Batch[i] = state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
+		shardSize += w.version.PaddedSize / f.k
 	}
-	r.sendRequests(ctx, ns, answered)
-	defer r.close()
-	r.gather(ctx)
-	return r.combineAll(ctx)
+	if reachable := lists.Count(holders, sec.peers.Reachable); reachable < f.k {
+		return wanted[0].batchError(f.notEnoughShards(&f.values[0], reachable))
+	}
+	f.gather(ctx, req, auth.Read, shardSize)
+	f.gathering.Prefer(func(rank int) bool {
+		_, ok := answered[rank]
+		return ok
+	})
+	// Unless k holders have just answered, one more is asked, so that no single slow holder delays the read.
+	if len(answered) >= f.k {
+		f.gathering.More(f.k)
+	} else {
+		f.gathering.More(f.k + 1)
+	}
+	for more := true; more && !f.complete(); {
+		more = f.await(ctx, batchHedgeDelay, f.addShards)
+	}
+	return f.fill(wanted)
 }
 
-// reauthorize applies the rights that the caller has now, since the request may have waited.
-func (r *batchRead) reauthorize(ctx context.Context) error {
-	for _, w := range r.wanted {
-		current, err := r.secrets.authn.reauthorize(ctx, r.session, OnSecret(auth.Read, w.version.Path))
+// reauthorizeValues applies the rights that the caller has now, since the request may have waited.
+func (sec *Secrets) reauthorizeValues(ctx context.Context, s *Session, wanted []wantedValue) error {
+	for _, w := range wanted {
+		current, err := sec.authn.reauthorize(ctx, s, OnSecret(auth.Read, w.version.Path))
 		if err != nil {
 			return w.batchError(err)
 		}
-		if current == r.session { // Nothing has changed since all were authorized.
+		if current == s { // Nothing has changed since all were authorized.
 			break
 		}
 	}
 	return nil
 }
 
-// sendRequests asks k holders if at least k have just answered. Otherwise it asks k+1, so that no single slow holder
-// delays the read.
-func (r *batchRead) sendRequests(ctx context.Context, ns dsv.Namespace, answered map[int]state.ShardState) {
-	batch := lists.Map(r.wanted, func(w wantedValue) state.ShardRef {
-		return state.ShardRef{Path: w.version.Path, Version: w.version.Number, Set: w.version.ShareSet}
-	})
-	req := replica.FetchRequest{Path: dsv.Path{NS: ns}, ShardOnly: true, Batch: batch}
-	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.session.proof(auth.Read))
-	for _, w := range r.wanted {
-		r.gathering.ShardSize += w.version.PaddedSize / r.quorum.K
-		r.shards = append(r.shards, newCombiner())
-	}
-	r.gathering.Prefer(func(rank int) bool {
-		_, ok := answered[rank]
-		return ok
-	})
-	if len(answered) >= r.quorum.K {
-		r.gathering.More(r.quorum.K)
-	} else {
-		r.gathering.More(r.quorum.K + 1)
-	}
-}
-
-// close abandons the requests to the holders, and wipes the shards.
-func (r *batchRead) close() {
-	r.gathering.Close()
-	for i := range r.replies {
-		r.replies[i].Wipe()
-	}
-}
-
-// gather takes replies until each value has k shards, or no more can come.
-func (r *batchRead) gather(ctx context.Context) {
-	incomplete := func(shards combiner) bool { return shards.count() < r.quorum.K }
-	for slices.ContainsFunc(r.shards, incomplete) {
-		reply, ok := r.gathering.Next(ctx, batchHedgeDelay)
-		switch {
-		case ok:
-			if allGood := r.handleReply(reply); !allGood {
-				r.gathering.More(1)
-			}
-		case ctx.Err() != nil, r.gathering.Remaining()+r.gathering.Outstanding() == 0:
-			return
-		default:
-			r.gathering.More(r.gathering.Remaining())
+// fill combines the values of a batch, writes an audit record for each, and returns the first error.
+func (f *fetch) fill(wanted []wantedValue) (first error) {
+	entries := make([]audit.Entry, len(wanted))
+	for i, w := range wanted {
+		value := &f.values[i]
+		var err error
+		if value.count() >= f.k {
+			*w.dst, err = value.combine(f.secrets.member)
+		} else {
+			err = f.explainMissing(value)
 		}
-	}
-}
-
-// handleReply passes the shards of a reply on to the combiners, and reports whether all of them are good.
-func (r *batchRead) handleReply(reply peer.Reply) (allGood bool) {
-	r.replies = append(r.replies, reply.Response)
-	if r.holderErr == nil || isDenial(reply.Err) {
-		r.holderErr = reply.Err
-	}
-	if reply.Err != nil || len(reply.Response.Batch) != len(r.wanted) {
-		return false
-	}
-	allGood = true
-	for i, b := range reply.Response.Batch {
-		reported := state.ShardGood
-		if len(b) == 0 {
-			reported = state.ShardMissing
-		}
-		version := r.wanted[i].version
-		found := r.shards[i].add(r.quorum, version, reply.Rank, reported, b)
-		if found != reported {
-			r.secrets.logBadShard(reply.Node, version.Path)
-		}
-		allGood = allGood && found == state.ShardGood
-	}
-	return allGood
-}
-
-// combineAll fills in the values, writes an audit record for each, and returns the first error.
-func (r *batchRead) combineAll(ctx context.Context) (first error) {
-	entries := make([]audit.Entry, len(r.wanted))
-	for i, w := range r.wanted {
-		value, err := r.combine(ctx, i)
-		*w.dst = value
-		w.reading.States = r.shards[i].states
 		if err != nil && first == nil {
 			first = w.batchError(err)
 		}
-		entries[i] = audit.Entry{
-			Operation: cmp.Or(w.purpose, dsv.AuditRead),
-			Outcome:   audit.OutcomeOf(err),
-			Path:      w.version.Path,
-			Set:       w.version.ShareSet,
-			Version:   w.version.Number,
-		}
+		w.reading.States = value.states
+		entries[i] = fetchEntry(f.request.Batch[i], w.compare, err)
 	}
-	r.session.Recorder.Record(entries...)
+	f.session.Recorder.Record(entries...)
 	return first
 }
 
-func (r *batchRead) combine(ctx context.Context, i int) (dsv.Secret, error) {
-	shards := &r.shards[i]
-	if version := r.wanted[i].version; shards.count() >= r.quorum.K {
-		return shards.combine(r.quorum, r.secrets.member.ClusterID, version.Path, version)
-	}
-	single := r.asQuorumRead(i)
-	single.shards = *shards
-	err := single.lookup(ctx) // The version may have been destroyed meanwhile.
-	return dsv.Secret{}, cmp.Or(err, single.match.err, single.notEnoughShardsError(shards.count()))
-}
-
-// asQuorumRead returns a quorumRead of value i in the batch's current state, so that batched and single reads fail with
-// the same errors.
-func (r *batchRead) asQuorumRead(i int) *quorumRead {
-	single := r.secrets.newQuorumRead(r.secrets.queryOf(r.session, r.wanted[i]), r.holders)
-	single.gathering = r.gathering
-	single.holderErr = r.holderErr
-	return single
+// explainMissing returns why a value of a batch has too few shards. Since its lookup, its version may have been
+// destroyed, or attached to a secret that the caller may not read.
+func (f *fetch) explainMissing(value *combiner) error {
+	m, err := replica.Read(f.secrets.db, func(tx store.Txn) (match, error) {
+		m, err := f.secrets.storedVersionLookup(value.path, value.version.Number)(tx)
+		if err != nil {
+			return m, err
+		}
+		return m, attachmentGuard{f.secrets.db, f.session}.authorize(tx, m)
+	})
+	return cmp.Or(err, m.err, f.notEnoughShards(value, value.count()))
 }

@@ -10,11 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // maxConcurrentGets bounds the concurrent reads of one batch.
@@ -155,78 +153,15 @@ func (sec *Secrets) confirmEach(ctx context.Context, s *Session, ns dsv.Namespac
 	for _, q := range queries {
 		group.Go(func() error {
 			_, err := sec.read(ctx, &query{
-				path:       dsv.Path{NS: ns, Key: q.Key},
-				version:    q.Version,
-				session:    s,
-				verb:       auth.Read,
-				lookup:     lookupNothing,
-				minTransit: minBatchTransit,
+				path:    dsv.Path{NS: ns, Key: q.Key},
+				version: q.Version,
+				session: s,
+				verb:    auth.Read,
+				lookup:  lookupNothing,
+				inBatch: true,
 			})
 			return err
 		})
 	}
 	return group.Wait()
-}
-
-// minBatchTransit is the least that each read of a batch counts against maxTransit, because a holder accepts only a
-// limited number of requests from one node.
-const minBatchTransit = maxTransit / 128
-
-// wantedValue is a value that a batch has to read.
-type wantedValue struct {
-	version *meta.Version
-	dst     *dsv.Secret
-	reading *repair.ReadResult // receives the states of the value's shards
-	index   int                // of its query, counted from 1
-	purpose dsv.AuditOp        // as in query
-}
-
-// batchError turns an error in reading this value into the error of the whole batch.
-func (w wantedValue) batchError(err error) error {
-	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
-		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
-	}
-	return dsv.AtIndex(request.WithOp(err, "batch", w.version.Path.String()), w.index)
-}
-
-// readValues fills in values of one namespace. It reads the small ones in batches, and each other one by itself.
-// answered has the ranks of the holders that have just answered.
-func (sec *Secrets) readValues(ctx context.Context, s *Session, wanted []wantedValue, answered map[int]state.ShardState) error {
-	var group errgroup.Group
-	group.SetLimit(maxConcurrentGets)
-	var small []wantedValue
-	for _, w := range wanted {
-		if len(wanted) > 1 && w.version.PaddedSize/sec.member.Quorum.K <= maxSmallShard {
-			small = append(small, w)
-		} else {
-			group.Go(func() error { return sec.readSingle(ctx, s, w) })
-		}
-	}
-	for part := range slices.Chunk(small, peer.MaxBatch) {
-		group.Go(func() error { return sec.readBatched(ctx, s, part, answered) })
-	}
-	return group.Wait()
-}
-
-func (sec *Secrets) readSingle(ctx context.Context, s *Session, w wantedValue) error {
-	r, err := sec.read(ctx, sec.queryOf(s, w))
-	*w.dst = r.value
-	w.reading.States = r.states
-	if err != nil {
-		return w.batchError(err)
-	}
-	return nil
-}
-
-func (sec *Secrets) queryOf(s *Session, w wantedValue) *query {
-	return &query{
-		path:       w.version.Path,
-		session:    s,
-		verb:       auth.Read,
-		lookup:     sec.storedVersionLookup(w.version.Path, w.version.Number),
-		needValue:  true,
-		fresh:      true,
-		minTransit: minBatchTransit,
-		purpose:    w.purpose,
-	}
 }

@@ -24,7 +24,8 @@ import (
 
 // runEndToEnd is run for an end-to-end client, and uses only this holder's own evidence. It waits until the writes that it
 // has staged are decided and the client's MinOffset is applied, or else for a barrier. It combines no value.
-func (r *quorumRead) runEndToEnd(ctx context.Context) (result, error) {
+// With only, a query about a namespace waits just for the writes to those secrets.
+func (r *quorumRead) runEndToEnd(ctx context.Context, only []keyVersion) (result, error) {
 	d := r.q.session.EndToEnd
 	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
 	d.ConfigSum = r.secrets.partitions.ConfigOf(r.partition).Sum
@@ -32,7 +33,7 @@ func (r *quorumRead) runEndToEnd(ctx context.Context) (result, error) {
 		return result{}, replica.ErrNotJoined
 	}
 	countedAt := r.secrets.partitions.Applied(r.partition)
-	skipped := !r.q.fresh && r.countOwnStaged()
+	skipped := !r.q.fresh && r.countOwnStaged(only)
 	r.pending = skipped
 	r.decidedOffset = d.MinOffset
 	if err := r.catchUp(ctx); err != nil {
@@ -58,6 +59,42 @@ func (r *quorumRead) runEndToEnd(ctx context.Context) (result, error) {
 	}
 	d.Snapshot = &head
 	return r.result(dsv.Secret{})
+}
+
+// keyVersion is a secret that an end-to-end client reads. If version is positive, the client accepts an answer that
+// ignores the staged puts which leave the version with that public number as it is.
+type keyVersion struct {
+	key     dsv.Key
+	version uint64
+}
+
+// countOwnStaged adds what this holder has staged to the confirmation of an end-to-end query. It reports whether it has
+// skipped puts that do not affect the versions in only.
+func (r *quorumRead) countOwnStaged(only []keyVersion) (skipped bool) {
+	if len(only) == 0 {
+		r.countReply(r.secrets.shards.Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
+	}
+	for _, wanted := range only {
+		path := dsv.Path{NS: r.q.path.NS, Key: wanted.key}
+		own := r.secrets.shards.Undecided(replica.FetchRequest{Path: path, Describe: true})
+		if wanted.version > 0 {
+			staged := stagedWrites{}
+			staged.add(own, own.Store)
+			if r.unaffected(path, wanted.version, staged) {
+				skipped = true
+				continue
+			}
+		}
+		for j, t := range own.Staged {
+			onlyAdds := len(only) == 1 && j < len(own.Effects) && own.Effects[j].OnlyAdds
+			r.staged[t] = stagedWrite{effect: replica.Effect{Key: wanted.key, OnlyAdds: onlyAdds}, corroborated: true}
+		}
+		if len(r.staged) >= replica.MaxStaged {
+			r.stagedTruncated = true
+			break
+		}
+	}
+	return skipped
 }
 
 // HolderReadResult is a holder's response to an end-to-end read.
@@ -167,11 +204,18 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 		}
 		return match{}, err
 	}
-	narrowed := &query{path: dsv.Path{NS: ns}, onlyKeys: keys, session: h.session, verb: auth.Read, fresh: fresh, lookup: lookup}
-	if q.SkipPuts {
-		narrowed.onlyVersions = lists.Map(options, func(o dsv.ReadOptions) uint64 { return o.Version })
+	only := make([]keyVersion, len(keys))
+	for i, key := range keys {
+		only[i].key = key
+		if q.SkipPuts {
+			only[i].version = options[i].Version
+		}
 	}
-	r, err := h.server.secrets.read(ctx, narrowed)
+	read, err := h.server.secrets.beginRead(ctx, &query{path: dsv.Path{NS: ns}, session: h.session, verb: auth.Read, fresh: fresh, lookup: lookup})
+	if err != nil {
+		return nil, err
+	}
+	r, err := read.runEndToEnd(ctx, only)
 	if err != nil {
 		return nil, err
 	}

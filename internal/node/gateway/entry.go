@@ -51,7 +51,7 @@ func (sec *Secrets) Entry(ctx context.Context, s *Session, path dsv.Path, versio
 		}
 		return match{version: v}, nil
 	}
-	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true, chargeMemory: s.ChargeMemory})
+	r, err := sec.read(ctx, &query{path: path, version: version, session: s, verb: auth.Read, lookup: sec.withLabels(lookup), needValue: true})
 	if err != nil && err != errUnreadable {
 		return Entry{}, err
 	}

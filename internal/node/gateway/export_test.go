@@ -13,11 +13,10 @@ import (
 func (sec *Secrets) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secret, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	holders, err := sec.partitions.Holders(path.NS)
+	r, err := sec.beginRead(ctx, &query{path: path, session: s, verb: auth.Read, needValue: true, lookup: sec.versionLookup(s, path, dsv.ReadOptions{})})
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	r := sec.newQuorumRead(&query{path: path, session: s, verb: auth.Read, needValue: true, lookup: sec.versionLookup(s, path, dsv.ReadOptions{})}, holders)
 	r.decidedOffset = d
 	defer r.close()
 	if err := r.lookup(ctx); err != nil {

@@ -50,9 +50,15 @@ func (sec *Secrets) get(
 		sec.advanceLogClock(ctx, o, p)
 	}
 	notFinal := sec.notFinal(o, sec.partitions.Head(p))
-	q := &query{path: path, session: s, verb: auth.Read, lookup: sec.withLabels(sec.versionLookup(s, path, o)), needValue: needValue, fresh: fresh, chargeMemory: s.ChargeMemory}
-	q.version = o.Version
-	r, err := sec.read(ctx, q)
+	r, err := sec.read(ctx, &query{
+		path:      path,
+		session:   s,
+		verb:      auth.Read,
+		lookup:    sec.withLabels(sec.versionLookup(s, path, o)),
+		fresh:     fresh,
+		needValue: needValue,
+		version:   o.Version,
+	})
 	if err != nil {
 		return dsv.Found{}, err
 	}

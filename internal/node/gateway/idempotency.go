@@ -63,14 +63,13 @@ func (sec *Secrets) valueToCompare(ctx context.Context, s *Session, path dsv.Pat
 	ctx, cancel := context.WithTimeout(ctx, request.CompareTimeout)
 	defer cancel()
 	got, err := sec.read(ctx, &query{
-		path:         path,
-		session:      s,
-		verb:         auth.Read,
-		lookup:       sec.storedVersionLookup(path, version),
-		needValue:    true,
-		fresh:        true,
-		chargeMemory: s.ChargeMemory,
-		purpose:      dsv.AuditCompare,
+		path:      path,
+		session:   s,
+		verb:      auth.Read,
+		lookup:    sec.storedVersionLookup(path, version),
+		needValue: true,
+		fresh:     true,
+		compare:   &comparison{},
 	})
 	if dsv.KindOf(err) == dsv.KindTooMany {
 		return dsv.Secret{}, err

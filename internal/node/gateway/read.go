@@ -10,98 +10,28 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/peer"
-	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/store/state"
 )
 
-// query is what a read asks of one secret, or of a namespace.
-type query struct {
-	path      dsv.Path // without a key for a namespace
-	session   *Session
-	verb      auth.Verb
-	lookup    func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
-	needValue bool                           // the read needs the value, and not only its metadata
-	fresh     bool                           // this node's state is recent enough; else the holders must confirm it
-	mounts    bool                           // it is about the mounts that begin with the namespace, and not about its secrets
-
-	chargeMemory func(bytes int) error // charges the caller for the memory of shards and value; nil if that is done already
-	minTransit   int                   // the least that the read counts against maxTransit, in bytes
-	onlySize     int                   // if positive, only a value of this padded size is combined
-
-	version      uint64      // if positive, the answer depends only on the version with this public number, and on labels
-	ignoreStaged bool        // the answer may lack writes whose decision no holder that answers has applied
-	onlyKeys     []dsv.Key   // narrow an end-to-end query about a namespace
-	onlyVersions []uint64    // nil, or the version for each of onlyKeys; see e2e.Read.SkipPuts
-	purpose      dsv.AuditOp // what the value is read for, if it is not returned to the caller
-	needsNewest  func() bool // optional, for a comparison: see endsAtPending
-}
-
-// access returns the minimum access that the caller of a query needs.
-func (q *query) access() Access {
-	if q.mounts {
-		return InMount(q.path.NS)
-	}
-	if q.path.Key.IsZero() {
-		return AnyOnNamespace(q.verb, q.path.NS)
-	}
-	return OnSecret(q.verb, q.path)
-}
-
-// lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
-func lookupNothing(store.Txn) (match, error) { return match{}, nil }
-
-// match is what a lookup finds. Its err (404 or 410) is a valid result too, and needs confirmation like any other.
-type match struct {
-	version meta.Version
-	labels  dsv.Labels // only withLabels finds them
-	err     error
-}
-
-// shareSet names the shards that the value is combined from. It is zero if there is no value.
-func (m match) shareSet() dsv.ShareSet {
-	if m.err != nil || m.version.Destroyed {
-		return dsv.ShareSet{}
-	}
-	return m.version.ShareSet
-}
-
-// result is the outcome of a read.
-type result struct {
-	version   meta.Version
-	labels    dsv.Labels
-	value     dsv.Secret
-	states    map[int]state.ShardState // what the holders reported of their shards, by rank
-	position  dsv.Position
-	pending   bool // see confirmation.pending
-	undecided bool // see confirmation.undecided
-	mayRemove bool // see confirmation.mayRemove
-	lost      bool // the read has failed, although as many holders have answered as a write needs
-}
-
-// quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
-// combiner, and evidence that this node's state is the newest, which goes to its confirmation.
+// quorumRead is one read in progress. It asks the holders for two things at once: the shards of one version, which its
+// fetch collects, and evidence that this node's state is the newest, which goes to its confirmation.
 type quorumRead struct {
-	secrets   *Secrets
+	fetch
+	confirmation
 	q         *query
 	partition dsv.Partition
-	holders   []dsv.NodeID
-	k         int
 
-	match   match
-	offset  int64 // of the snapshot in which match was found; the response reports it
-	applied int64 // what was applied here just before that snapshot, so at most offset; holders are compared with it
-	charged int   // bytes of value that were charged to the caller
+	match  match
+	shards *combiner // of the match, and the only value of the fetch
+	// offset is that of the snapshot in which the match was found. The response reports it.
+	offset int64
+	// applied is what this node had applied just before that snapshot. It is at most offset, so the match reflects
+	// whatever a holder names up to it.
+	applied int64
 
-	request   replica.FetchRequest // what the holders were asked in this round
-	gathering *peer.Gathering
-	rounds    int   // how often the share set has changed under this read
-	holderErr error // the error of one holder; a denial takes precedence
-	aheadErr  error // set if a holder knows something that this node's log lacks
-
-	confirmation
-	shards combiner
+	charged int // bytes of value that were charged to the caller
+	rounds  int // how often the share set has changed under this read
 }
 
 // memoryPerValueByte is how many bytes of memory a read needs for each byte of its value, including the shards.
@@ -121,40 +51,29 @@ const maxSmallShard = 4 << 10
 // the value. The result has its position set even if the error is a 404 or 410.
 //
 // The first lookup only guesses which shards to ask for, so that one round trip can bring both the shards and the
-// confirmation. See quorumRead.confirm for when it is repeated.
+// confirmation. It is repeated if the holders name anything that it has not seen.
 func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
-	p := sec.partitions.PartitionOf(q.path.NS)
-	err := sec.health.CanRead(p)
-	// A node that may have missed a revocation refuses lists, histories and watches. The verb read is exempt: a value
-	// needs other holders, which authorize the caller themselves, and any node may answer a HEAD alone.
-	if err == nil && q.verb != auth.Read && !q.mounts {
-		err = sec.freshness.CheckIsolation()
-	}
+	r, err := sec.beginRead(ctx, q)
 	if err != nil {
 		return result{}, err
 	}
-	if _, err := sec.authn.reauthorize(ctx, q.session, q.access()); err != nil { // The request may have waited for an offset.
-		return result{}, err
-	}
-	holders, err := sec.partitions.Holders(q.path.NS)
-	if err != nil {
-		return result{}, err
-	}
-	r := sec.newQuorumRead(q, holders)
-	defer r.close()
 	if q.session.EndToEnd != nil {
-		return r.runEndToEnd(ctx)
+		return r.runEndToEnd(ctx, nil)
 	}
+	defer r.close()
 	if q.path.Key.IsZero() && !q.fresh {
 		r.applied = noLookupYet // A scan can take long, so it is done once, when the holders have answered.
 	} else if err := r.lookup(ctx); err != nil {
 		return result{}, err
 	}
-	reachable := lists.Count(holders, sec.peers.Reachable)
+	reachable := lists.Count(r.holders, sec.peers.Reachable)
 	if reachable < r.k && r.needsShards() {
 		return result{}, r.notEnoughShardsError(reachable)
 	}
-	size := max(r.shardSize(), q.minTransit)
+	size := r.shardSize()
+	if q.inBatch {
+		size = max(size, minBatchTransit)
+	}
 	if size > maxSmallShard {
 		release, err := acquireTransit(ctx, &sec.readTransit, q.session, int64(size))
 		if err != nil {
@@ -178,24 +97,36 @@ func (r *quorumRead) valueLost(err error) bool {
 	return tooFew || errors.Is(err, shard.ErrCorrupt)
 }
 
-func (sec *Secrets) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
-	return &quorumRead{
-		secrets:      sec,
-		q:            q,
-		partition:    sec.partitions.PartitionOf(q.path.NS),
-		holders:      holders,
-		k:            sec.member.Quorum.K,
+// beginRead returns the read of a query, unless this node must not answer it.
+func (sec *Secrets) beginRead(ctx context.Context, q *query) (*quorumRead, error) {
+	p := sec.partitions.PartitionOf(q.path.NS)
+	if err := sec.health.CanRead(p); err != nil {
+		return nil, err
+	}
+	// A node that may have missed a revocation refuses lists, histories and watches. The verb read is exempt: a value
+	// needs other holders, which authorize the caller themselves, and any node may answer a HEAD alone.
+	if q.verb != auth.Read && !q.mounts {
+		if err := sec.freshness.CheckIsolation(); err != nil {
+			return nil, err
+		}
+	}
+	// The request may have waited for an offset, and its caller may have lost the right meanwhile.
+	if _, err := sec.authn.reauthorize(ctx, q.session, q.access()); err != nil {
+		return nil, err
+	}
+	holders, err := sec.partitions.Holders(q.path.NS)
+	if err != nil {
+		return nil, err
+	}
+	r := &quorumRead{
+		fetch:        sec.newFetch(q.session, holders),
 		confirmation: confirmation{confirmed: q.fresh, decidedOffset: -1, staged: stagedWrites{}},
-		shards:       newCombiner(),
+		q:            q,
+		partition:    p,
 	}
-}
-
-// close abandons the requests to the holders, and wipes the shards.
-func (r *quorumRead) close() {
-	r.shards.wipe()
-	if r.gathering != nil {
-		r.gathering.Close()
-	}
+	r.values = []combiner{newCombiner(q.path, &r.match.version)}
+	r.shards = &r.values[0]
+	return r, nil
 }
 
 // lookup evaluates the query on a new snapshot.
@@ -228,16 +159,17 @@ func (r *quorumRead) lookup(ctx context.Context) error {
 // chargeMemory charges the caller for the matched value, as far as an earlier lookup has not done so.
 func (r *quorumRead) chargeMemory() error {
 	more := r.match.version.PaddedSize - r.charged
-	if more <= 0 || r.q.chargeMemory == nil || !r.needsShards() {
+	paid := r.q.inBatch || r.q.hasOwnValue()
+	if more <= 0 || paid || !r.needsShards() {
 		return nil
 	}
 	r.charged += more
-	return r.q.chargeMemory(memoryPerValueByte * more)
+	return r.session.Charge(memoryPerValueByte * more)
 }
 
 // needsShards reports whether the answer has a value to combine.
 func (r *quorumRead) needsShards() bool {
-	return r.wantsValue() && !r.match.shareSet().IsZero()
+	return r.q.wantsValue(&r.match.version) && !r.match.shareSet().IsZero()
 }
 
 // shardSize is about how many bytes of shard each holder sends.
@@ -248,11 +180,8 @@ func (r *quorumRead) shardSize() int {
 	return r.match.version.PaddedSize / r.k
 }
 
-func (r *quorumRead) wantsValue() bool {
-	return r.q.needValue && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
-}
-
-// run gathers answers until the match is confirmed and its value, if one is wanted, can be combined.
+// run gathers answers until the match is confirmed and its value, if one is wanted, can be combined. Nothing is returned
+// from an unconfirmed match, not even a 404 (I9).
 func (r *quorumRead) run(ctx context.Context) (result, error) {
 	if r.confirmed && !r.needsShards() {
 		return r.result(dsv.Secret{})
@@ -266,21 +195,17 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 			err = r.confirm(ctx)
 		case r.confirmed && !r.needsShards():
 			return r.result(dsv.Secret{})
-		case r.confirmed && r.shards.count() >= r.k:
-			return r.resultWithValue()
+		case r.confirmed && r.complete():
+			value, err := r.shards.combine(r.secrets.member)
+			if err != nil {
+				return result{}, err
+			}
+			return r.result(value)
 		default:
 			err = r.awaitReply(ctx)
 		}
 	}
 	return result{}, err
-}
-
-func (r *quorumRead) resultWithValue() (result, error) {
-	value, err := r.shards.combine(r.secrets.member.Quorum, r.secrets.member.ClusterID, r.q.path, &r.match.version)
-	if err != nil {
-		return result{}, err
-	}
-	return r.result(value)
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
@@ -289,38 +214,21 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 		labels:    r.match.labels,
 		value:     value,
 		states:    r.shards.states,
-		pending:   r.pending,
-		undecided: r.undecided,
-		mayRemove: r.mayRemove,
+		unsettled: r.unsettled,
 		position:  dsv.Position{Partition: r.partition, Offset: r.offset},
 	}, r.match.err
 }
 
-// notEnoughShardsError returns the error of a read that cannot be answered. It names the holders that did not answer.
+// notEnoughShardsError returns the error of a read that cannot be answered.
 func (r *quorumRead) notEnoughShardsError(have int) error {
 	if err := r.barrierObstacle(); err != nil {
 		return err
 	}
-	e := &dsv.Error{
-		Kind:       dsv.KindUnavailable,
-		Code:       dsv.CodeNotEnoughShards,
-		Path:       r.q.path.String(),
-		Detail:     "too few nodes answered with a good shard",
-		Have:       have,
-		Need:       r.k,
-		RetryAfter: time.Second,
-		Err:        r.holderErr,
-	}
-	if peer.IsLagging(r.holderErr) && !r.confirmed {
+	err := r.notEnoughShards(r.shards, have)
+	if e, ok := err.(*dsv.Error); ok && peer.IsLagging(r.holderErr) && !r.confirmed {
 		e.Detail += ": " + dsv.AsError(r.holderErr).Detail + ". If they are only lagging, consistency=local reads their possibly older state"
 	}
-	asked := r.gathering != nil
-	for rank, h := range r.holders {
-		if !r.shards.answered(rank) && (asked || !r.secrets.peers.Reachable(h)) {
-			e.Silent = append(e.Silent, string(h))
-		}
-	}
-	return e
+	return err
 }
 
 // errLogRebuilt refuses a strict read at a node that still follows the log from before a rebuild.
@@ -340,9 +248,4 @@ func (r *quorumRead) barrierObstacle() error {
 		return r.aheadErr
 	}
 	return nil
-}
-
-func isDenial(err error) bool {
-	k := dsv.KindOf(err)
-	return err != nil && (k == dsv.KindDenied || k == dsv.KindUnauthenticated)
 }

@@ -28,7 +28,13 @@ type confirmation struct {
 	stagedTruncated  bool         // a holder has staged more transactions than its reply could list
 	behind           bool         // this node is behind: a holder has a log or a store that it does not know
 	pullUntil        time.Time    // the end of pullWait; zero until the read waits for pulled records
+	aheadErr         error        // set if a holder knows something that this node's log lacks
 
+	unsettled
+}
+
+// unsettled describes the writes that a read has not waited for.
+type unsettled struct {
 	// pending is set if a holder has named a write whose decision the read did not wait for, or if one
 	// dishonest holder could have hidden a write.
 	pending bool
@@ -81,18 +87,15 @@ func (r *quorumRead) hasEnoughReplies(began time.Time) bool {
 
 // confirm makes the match the newest state, in most cases without asking the log.
 //
-// The rule (docs/design/protocol.md, "A strict read"): of every k holders, one has the newest acknowledged
-// write, staged or decided. So once this node has applied up to the largest offset that k holders call
-// decided, and knows the decision of every transaction that they have staged, its own state at that moment
-// is the newest. So confirm waits for that, and then repeats the lookup, unless the holders have named
-// nothing new and nothing was applied since the first one. If a transaction stays undecided, the read
-// waits for one barrier instead. It also needs a barrier if this node has applied a holder change since
-// they were asked, because the answer of a replaced store proves nothing.
+// This keeps reads linearizable (I9; docs/design/protocol.md, "A strict read"). Of every k holders, one has the newest
+// acknowledged write, staged or decided. So once this node has applied up to the largest offset that k holders call
+// decided, and knows the decision of every transaction that they have staged, its own state is the newest.
 func (r *quorumRead) confirm(ctx context.Context) error {
 	nothingNew := len(r.staged) == 0 && r.decidedOffset <= r.applied
 	switch err := r.catchUp(ctx); {
 	case errors.Is(err, errPending):
-		r.confirmed = true // Any state will do: see endsAtPending.
+		// Any state will do for a comparison that ends at a pending write.
+		r.confirmed = true
 		r.notePending()
 		return nil
 	case err != nil:
@@ -100,8 +103,9 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	}
 	r.confirmed = true
 	r.pending = r.pending || !r.toleratesFalseReply()
+	// The match must come from the state that was just confirmed. The first lookup did, if nothing was applied since.
 	if nothingNew && r.secrets.partitions.Applied(r.partition) == r.applied {
-		return nil // nothing was applied since the lookup
+		return nil
 	}
 	return r.refreshMatch(ctx)
 }
@@ -117,7 +121,9 @@ func (r *quorumRead) catchUp(ctx context.Context) error {
 	}
 	// A partition of a closed log decides nothing more.
 	known := !r.stagedTruncated && (r.secrets.partitions.LogClosed(r.partition) || r.awaitDecisions(ctx))
-	if known && r.secrets.partitions.Head(r.partition).HoldersChangedAt == r.holdersChangedAt {
+	// After a holder change, the replies may come from replaced stores, which prove nothing.
+	sameHolders := r.secrets.partitions.Head(r.partition).HoldersChangedAt == r.holdersChangedAt
+	if known && sameHolders {
 		return nil
 	}
 	return r.barrier(ctx)
@@ -129,11 +135,11 @@ var errPending = dsv.E(dsv.KindConflict, "pending", "another write to the secret
 // endsAtPending reports whether the read is a comparison that has met a pending write, and may end with the version
 // that it has matched. If that is outdated, the update's check fails, or else it makes a version that does no harm.
 func (r *quorumRead) endsAtPending() bool {
-	if r.q.purpose != dsv.AuditCompare || r.confirmed || len(r.staged) == 0 {
+	if r.q.compare == nil || r.confirmed || len(r.staged) == 0 {
 		return false
 	}
 	// A write that holders report as staged may be acknowledged already, since they can lag too.
-	return r.q.needsNewest == nil || !r.q.needsNewest()
+	return r.q.compare.needsNewest == nil || !r.q.compare.needsNewest()
 }
 
 // barrier appends a BARRIER to the log and waits until it is applied here. Staged transactions no longer matter then:

@@ -9,24 +9,23 @@ import (
 	"github.com/dsvault/dsv/internal/node/holder"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
-	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // sendRequests starts a round of requests to the holders. It requests shards only if the matched version has a value.
 func (r *quorumRead) sendRequests(ctx context.Context) {
-	r.close() // the round before, if there was one
+	// No shard of an earlier round stays, since it belongs to another share set.
+	r.close()
 	r.auditFetch(nil)
 	clear(r.shards.states)
+	// This is read before any holder is asked, so that catchUp notices each holder change that could void a reply.
 	r.holdersChangedAt = r.secrets.partitions.Head(r.partition).HoldersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, ShardOnly: r.confirmed, Next: max(r.applied+1, 0), Mounts: r.q.mounts}
-	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero() || r.q.purpose == dsv.AuditCompare)
-	if r.wantsValue() {
+	req.Describe = !r.confirmed && (r.q.version > 0 || r.q.path.Key.IsZero() || r.q.compare != nil)
+	if r.q.wantsValue(&r.match.version) {
 		req.Set = r.match.shareSet()
 		req.Version = r.match.version.Number
 	}
-	r.request = req
-	r.gathering = r.secrets.peers.Gather(ctx, r.holders, req, r.q.session.proof(r.q.verb))
-	r.gathering.ShardSize = r.shardSize()
+	r.gather(ctx, req, r.q.verb, r.shardSize())
 	// Holders that had not acknowledged their shard at the commit come first, so that reads find missing shards.
 	acked := r.match.version.Holders
 	if len(acked) < len(r.holders) && !r.match.shareSet().IsZero() {
@@ -39,54 +38,35 @@ func (r *quorumRead) sendRequests(ctx context.Context) {
 	}
 }
 
-// awaitReply waits for one more reply. If that takes too long, it asks the remaining holders.
+// awaitReply waits for one more reply, and decides what to do if none can come.
 func (r *quorumRead) awaitReply(ctx context.Context) error {
-	reply, ok := r.gathering.Next(ctx, r.gathering.Hedge())
 	switch {
-	case ok:
-		r.handleReply(reply)
+	case r.await(ctx, r.gathering.Hedge(), r.handleReply):
+		return nil
 	case ctx.Err() != nil:
 		return r.notEnoughShardsError(r.shards.count())
-	case r.gathering.Remaining() > 0:
-		r.gathering.More(r.gathering.Remaining())
-	case r.gathering.Outstanding() == 0:
-		return r.onHoldersExhausted(ctx)
 	}
-	return nil
+	return r.onHoldersExhausted(ctx)
 }
 
-// handleReply passes a holder's response on to the confirmation and the combiner. A reply is that response, or an error
-// in its place. For a reply that is of no use, it asks one more holder.
-func (r *quorumRead) handleReply(reply peer.Reply) {
+// handleReply passes a holder's reply on to the confirmation and the fetch, and reports whether it was of use.
+func (r *quorumRead) handleReply(reply peer.Reply) (useful bool) {
+	// The k replies must come from k different holders.
 	if r.shards.answered(reply.Rank) {
-		return // The k replies must come from k different holders.
+		return true
 	}
 	if !r.accept(reply) {
-		r.gathering.More(1)
-		return
+		r.reject(reply)
+		return false
 	}
-	response := reply.Response
 	if !r.confirmed {
-		r.countReply(response)
+		r.countReply(reply.Response)
 	}
-	shardState := r.shards.add(r.secrets.member.Quorum, &r.match.version, reply.Rank, response.State, response.Shard)
-	if shardState != response.State {
-		r.secrets.logBadShard(reply.Node, r.q.path)
-	}
-	withheld := shardState == state.ShardNotAsked && !r.request.Set.IsZero() // The holder cannot write its audit log.
-	if shardState.Lost() || withheld {
-		r.gathering.More(1)
-	}
-}
-
-func (sec *Secrets) logBadShard(holder dsv.NodeID, path dsv.Path) {
-	if sec.logLimiter.Allow(string(holder)) {
-		sec.logger.Warn("a holder's shard does not match its digest", "holder", holder, "path", path)
-	}
+	return r.addShards(reply)
 }
 
 // accept reports whether a reply counts. It records what even a rejected reply reveals: that the log goes
-// further than this node has applied, or why the holder failed.
+// further than this node has applied.
 func (r *quorumRead) accept(reply peer.Reply) bool {
 	response := reply.Response
 	newerLog := max(response.Decided, response.HoldersChangedAt) >= r.secrets.log.FirstOffset()+dsv.LogPlaces
@@ -99,15 +79,14 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 			r.aheadErr = errDivergedAt(reply.Node)
 		}
 	}
+	// Only the active store of a holder confirms a state, since another may lack what the node has acknowledged. A shard
+	// counts from any store, because its digest is checked.
 	if reply.Err == nil {
 		if r.confirmed || !newerLog && r.secrets.partitions.IsActiveStore(r.partition, reply.Node, response.Store) {
 			return true
 		}
 	}
 	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, holder.ErrOtherStore)
-	if r.holderErr == nil || isDenial(reply.Err) {
-		r.holderErr = reply.Err
-	}
 	return false
 }
 

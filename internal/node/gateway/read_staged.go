@@ -85,36 +85,6 @@ func (r *quorumRead) unaffected(path dsv.Path, number uint64, staged stagedWrite
 	return stays && err == nil
 }
 
-// countOwnStaged adds what this holder has staged to the confirmation of an end-to-end query. It reports whether it has
-// skipped puts that do not affect the versions in query.onlyVersions.
-func (r *quorumRead) countOwnStaged() (skipped bool) {
-	keys := r.q.onlyKeys
-	if len(keys) == 0 {
-		r.countReply(r.secrets.shards.Undecided(replica.FetchRequest{Path: r.q.path, Mounts: r.q.mounts, Describe: true}))
-	}
-	for i, key := range keys {
-		path := dsv.Path{NS: r.q.path.NS, Key: key}
-		own := r.secrets.shards.Undecided(replica.FetchRequest{Path: path, Describe: true})
-		if i < len(r.q.onlyVersions) {
-			staged := stagedWrites{}
-			staged.add(own, own.Store)
-			if r.unaffected(path, r.q.onlyVersions[i], staged) {
-				skipped = true
-				continue
-			}
-		}
-		for j, t := range own.Staged {
-			onlyAdds := len(keys) == 1 && j < len(own.Effects) && own.Effects[j].OnlyAdds
-			r.staged[t] = stagedWrite{effect: replica.Effect{Key: key, OnlyAdds: onlyAdds}, corroborated: true}
-		}
-		if len(r.staged) >= replica.MaxStaged {
-			r.stagedTruncated = true
-			break
-		}
-	}
-	return skipped
-}
-
 // These hints tell the caller what to do about a read that needs the log while the log is unavailable.
 const (
 	hintLocalRead  = ", or accept an older state with consistency=local (docs/runbooks/kafka-down.md)"

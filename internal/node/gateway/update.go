@@ -126,7 +126,7 @@ func (u *update) observeChanged(ctx context.Context, indexes []int, found []requ
 			if err := (attachmentGuard{sec.db, u.session}).authorize(tx, match{version: live}); err != nil {
 				return err
 			}
-			wanted = append(wanted, wantedValue{version: &live, dst: new(dsv.Secret), reading: new(repair.ReadResult), index: i + 1, purpose: dsv.AuditCompare})
+			wanted = append(wanted, wantedValue{version: &live, dst: new(dsv.Secret), reading: new(repair.ReadResult), index: i + 1, compare: &comparison{}})
 			size += live.PaddedSize
 		}
 		if u.Repeats() { // The first round has wiped its values, and its charge stays.
@@ -241,14 +241,12 @@ func (u *update) observe(ctx context.Context, index int) (request.Observation, e
 			return m, err
 		},
 		needValue: true,
-		purpose:   dsv.AuditCompare,
-		onlySize:  shard.PaddedSize(op.Value.Len()),
-
-		// Without a check, a comparison with an outdated version would go unnoticed, and cost an old version.
-		needsNewest: func() bool { return u.level() < meta.UpdateCheckLevel && u.trims(index) },
-	}
-	if isBatch {
-		q.minTransit = minBatchTransit
+		inBatch:   isBatch,
+		compare: &comparison{
+			size: shard.PaddedSize(op.Value.Len()),
+			// Without a check, a comparison with an outdated version would go unnoticed, and cost an old version.
+			needsNewest: func() bool { return u.level() < meta.UpdateCheckLevel && u.trims(index) },
+		},
 	}
 	got, err := sec.read(ctx, q)
 	defer got.value.Wipe()
