@@ -28,12 +28,20 @@
 //   - gateway carries the request out. The node that has received a request is called its gateway.
 //   - txn runs the two-phase commit.
 //   - peer sends each holder, which is a node that stores shards of the secret, its shards.
+//   - holder authorizes the caller again there, and decides whether the write is staged.
 //   - replica is a node's copy of the data. It stores the shards at a holder, and applies the log at every node.
 //   - commitlog appends the COMMIT to Kafka, and delivers it to each replica.
 //   - meta is the state machine that decides the COMMIT.
 //   - store has the rows of the replica and of meta, by default in Badger.
 //
-// A read passes api, gateway, peer and the holders' replicas, and usually appends nothing to the log.
+// A read usually appends nothing to the log. It passes these steps:
+//
+//   - api/v1's call.get takes the request, after the pipeline of api.
+//   - gateway's Secrets.Get looks the version up in this node's replica, and Secrets.read has the holders confirm it.
+//   - peer's Gathering asks the holders, where the request arrives in Peers.Serve.
+//   - holder's Holder.Fetch authorizes the caller again, and records the shard in the audit log.
+//   - replica's Shards.Fetch reads the shard and what is staged, on one snapshot of the store.
+//   - shard verifies k shards at the gateway, and combines them into the value.
 //
 // This is the only package that knows the whole replica. unseal.go gives the others the parts of it that they use.
 package node

@@ -20,8 +20,10 @@ type AccessAdmin struct {
 	settings   *replica.Settings
 
 	peers   *peer.Peers
-	timeout time.Duration      // of one request
-	polls   singleflight.Group // by member: see awaitSettings
+	timeout time.Duration // of one request
+
+	// polls lets all requests share one poll of each member for its revision of the settings.
+	polls singleflight.Group
 }
 
 func newAccessAdmin(cfg Config) *AccessAdmin {

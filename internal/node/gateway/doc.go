@@ -28,9 +28,12 @@
 // A read (read.go) looks the version up in this node's own copy of the metadata, which may be stale. It then asks the
 // holders (read_gather.go) for their shards, and for what they know of recent writes. Any k holders overlap with the w
 // that have acknowledged a write, so their replies show how far this node must apply the log to be up to date
-// (read_confirm.go). A strict read therefore usually appends nothing to the log. Finally, k shards are combined into
-// the value (read_shards.go). A read of weaker consistency needs no confirmation: it only waits until this node has
-// applied enough of the log (fresh.go).
+// (read_confirm.go). A strict read therefore usually appends nothing to the log. Meanwhile a fetch collects k shards
+// (read_fetch.go), which are combined into the value (read_shards.go). A read of weaker consistency needs no
+// confirmation: it only waits until this node has applied enough of the log (fresh.go).
+//
+// A batch takes those steps one after the other. One read without a value confirms the state of the namespace, and finds
+// all versions in one snapshot (batch_get.go). Then each fetch collects the shards of many of them (batch_values.go).
 //
 // An end-to-end client trusts no gateway. It runs both protocols itself, and this node serves it as one [Holder] among
 // several (end_to_end*.go).

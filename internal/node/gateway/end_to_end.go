@@ -27,7 +27,7 @@ import (
 // EndToEndRequest is the request of an end-to-end client, which compares the responses of several members itself. So this
 // node asks no other node, and cannot sign for the caller.
 type EndToEndRequest struct {
-	Caller    string            // see auth.Signer.Name
+	Caller    string            // the public name of its token: the id, or the chain
 	Key       ed25519.PublicKey // of the connection
 	MinOffset int64             // a read waits until this offset is applied, or else for a barrier
 

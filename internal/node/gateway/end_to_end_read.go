@@ -51,10 +51,12 @@ func (r *quorumRead) runEndToEnd(ctx context.Context, only []keyVersion) (result
 	if err := r.lookup(ctx); err != nil {
 		return result{}, err
 	}
-	if head.HoldersChangedAt != r.holdersChangedAt { // What was staged before the change proves nothing after it.
+	// What was staged before a holder change proves nothing after it.
+	if head.HoldersChangedAt != r.holdersChangedAt {
 		return result{}, replica.ErrEpoch
 	}
-	if skipped && head.Offset != countedAt { // A later log record may have set a limit, under which the skipped puts trim versions.
+	// A later log record may have set a limit, under which the skipped puts trim versions.
+	if skipped && head.Offset != countedAt {
 		return result{}, request.ErrTimeout
 	}
 	d.Snapshot = &head
@@ -227,7 +229,8 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 			progress.NotFinal = append(progress.NotFinal, i)
 		}
 	}
-	now, err := h.server.authn.reauthorize(ctx, h.session, AnyOnNamespace(auth.Read, ns)) // Nobody else checks the caller after the waits.
+	// The caller may have lost rights during the waits, and nobody else checks it afterwards.
+	now, err := h.server.authn.reauthorize(ctx, h.session, AnyOnNamespace(auth.Read, ns))
 	if err == nil && now != h.session {
 		err = now.authorizeKeys(auth.Read, ns, keys)
 	}
@@ -294,6 +297,7 @@ func (h Holder) collectShards(ctx context.Context, items []e2e.Item, matches []m
 			served = append(served, audit.Entry{Path: m.version.Path, Set: m.version.ShareSet, Version: m.version.Number})
 		}
 	}
+	// No shard leaves without its audit record.
 	if h.session.Recorder.RecordShards(served...) != nil {
 		crypt.Wipe(shards)
 		clear(shards)

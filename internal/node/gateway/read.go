@@ -62,7 +62,8 @@ func (sec *Secrets) read(ctx context.Context, q *query) (result, error) {
 	}
 	defer r.close()
 	if q.path.Key.IsZero() && !q.fresh {
-		r.applied = noLookupYet // A scan can take long, so it is done once, when the holders have answered.
+		// A scan can take long, so it is done once, when the holders have answered.
+		r.applied = noLookupYet
 	} else if err := r.lookup(ctx); err != nil {
 		return result{}, err
 	}
@@ -131,6 +132,7 @@ func (sec *Secrets) beginRead(ctx context.Context, q *query) (*quorumRead, error
 
 // lookup evaluates the query on a new snapshot.
 func (r *quorumRead) lookup(ctx context.Context) error {
+	// This is read before the snapshot is taken, so the snapshot has at least these records.
 	r.applied = r.secrets.partitions.Applied(r.partition)
 	queue := r.q.session.Caller.Account
 	freeScans := 0

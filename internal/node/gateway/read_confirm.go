@@ -19,16 +19,29 @@ const (
 
 // confirmation is the evidence that a read collects about whether this node's state is the newest.
 type confirmation struct {
-	confirmed bool // the match is the newest state; true from the start if query.fresh is
+	// confirmed says that the match is the newest state. It is true from the start if query.fresh is.
+	confirmed bool
 
-	holdersChangedAt int64        // the offset of the newest holder change applied here before the holders were asked
-	replies          int          // holders whose answers count
-	decidedOffset    int64        // the largest offset of a decision or holder change in any answer
-	staged           stagedWrites // transactions that holders have staged
-	stagedTruncated  bool         // a holder has staged more transactions than its reply could list
-	behind           bool         // this node is behind: a holder has a log or a store that it does not know
-	pullUntil        time.Time    // the end of pullWait; zero until the read waits for pulled records
-	aheadErr         error        // set if a holder knows something that this node's log lacks
+	// replies counts the holders whose active store has answered. At least k are needed, so that one of them has each
+	// acknowledged write.
+	replies int
+	// decidedOffset is the largest offset of a decision or holder change in any reply. This node must apply it.
+	decidedOffset int64
+	// staged has the transactions that holders have staged. This node must know their decisions, or pass a barrier.
+	staged stagedWrites
+	// stagedTruncated says that a holder has staged more than its reply could list, so only a barrier helps.
+	stagedTruncated bool
+	// holdersChangedAt is the offset of the newest holder change that was applied here before the holders were asked.
+	// The replies prove nothing once this node has applied a later one.
+	holdersChangedAt int64
+
+	// behind says that a holder has a log or a store that this node does not know. Then k replies are enough only if
+	// one of them may be false.
+	behind bool
+	// aheadErr is set if a holder knows something that this node's log lacks. Then no barrier replaces the replies.
+	aheadErr error
+	// pullUntil is the end of pullWait. It is zero until the read waits for pulled records.
+	pullUntil time.Time
 
 	unsettled
 }

@@ -20,7 +20,8 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	if local == nil {
 		return nil, errSealed
 	}
-	if kind == kindFetch { // It needs no timeout: only the authentication may wait, and that has its own limit.
+	// The fetch of a lone read needs no timeout: only its authentication may wait, and that has its own limit.
+	if kind == kindFetch {
 		return p.serveFetch(ctx, local, from, req, decodeFetch)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)

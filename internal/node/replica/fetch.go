@@ -72,10 +72,8 @@ func (a *FetchResponse) Wipe() {
 	clear(a.Batch)
 }
 
-// Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but ShardOnly requests, because it
-// may have lost what this node acknowledged before.
-//
-// It asks for no rights and records nothing, so only package holder calls it.
+// Fetch answers a FetchRequest from one snapshot of the store. It asks for no rights and records nothing, so only
+// package holder calls it.
 func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
 	p := s.partitions.PartitionOf(q.Path.NS)
 	if err := s.health.CanRead(p); err != nil {
@@ -85,16 +83,19 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 	if err != nil {
 		return FetchResponse{}, err
 	}
+	// A store whose JOIN is not applied may have lost what this node acknowledged, so it confirms no state (I9).
 	if !q.ShardOnly && !s.identity.Joined(p) {
 		return FetchResponse{}, ErrNotJoined
 	}
-	s.partitions.demand.note()
+	s.partitions.Demand()
 	holdersChangedAt := s.partitions.Head(p).HoldersChangedAt
 	// The staged transactions are read before the snapshot, so one that is decided meanwhile shows in at least one of
-	// the two.
+	// the two (I9).
 	a := s.Undecided(q)
 	a.HoldersChangedAt = holdersChangedAt
 	a.Decided = -1
+	// The shard of a destroyed version is never served. This is read before the snapshot, which may still have one that
+	// is removed meanwhile.
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
 		if q.Guard != nil {

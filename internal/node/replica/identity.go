@@ -45,8 +45,9 @@ type StoreIdentity struct {
 	rekeyed   bool          // the node has another member key than before
 	installed bool          // the store has a snapshot from elsewhere, which may give a former id to another node
 
-	previous []atomic.Pointer[dsv.StoreID] // by partition; see OwnStores
-	replaced []atomic.Bool                 // by partition: another store has replaced this one
+	// previous has the former store of this directory in each partition, for a short time after this one's JOIN.
+	previous []atomic.Pointer[dsv.StoreID]
+	replaced []atomic.Bool // by partition: another store has replaced this one
 }
 
 // openIdentity reads the keys of the store, or durably gives it new ones.

@@ -32,7 +32,7 @@ type joiner struct {
 	joinOffset []atomic.Int64 // by partition: the offset of this process's last JOIN, or 0 if that is not in the log
 
 	wrongKey      atomic.Bool // the log, read to its end, has named another member key
-	waitsForPeers atomic.Bool // see EmptyDisk
+	waitsForPeers atomic.Bool // this store is empty, and fewer than k other nodes have their shards
 	wasReplaced   atomic.Bool // this store has rejoined after it was replaced by another data directory
 }
 

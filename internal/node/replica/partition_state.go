@@ -40,7 +40,7 @@ type partitionState struct {
 	confirmedE   atomic.Int64              // the clock E of a state that all but k-1 holders have had too
 	kafkaReaders atomic.Int64              // how many voters said in the last poll that they read the partition from Kafka
 	lossReported atomic.Bool               // a holder said in the last poll that Kafka has lost records
-	cutOffSince  atomic.Pointer[time.Time] // see puller.trackCutOff
+	cutOffSince  atomic.Pointer[time.Time] // since when records come neither from Kafka nor from the peers
 
 	mu           sync.Mutex
 	head         meta.Head
