@@ -85,11 +85,19 @@ func (p pipe) Close() error { return p.file.Close() }
 // Read is ReadAtMost with the limit MaxSize.
 func Read(name string) ([]byte, error) { return ReadAtMost(name, MaxSize) }
 
-// ReadAtMost is ReadBytes followed by Decode. It leaves no other copy of the text in memory.
+// ReadAtMost is ReadBytes followed by Decode, but refuses what ToUTF8 does. It leaves no other copy of the text in memory.
 func ReadAtMost(name string, limit int64) ([]byte, error) {
 	saved, err := ReadBytes(name, limit)
+	if err != nil {
+		return nil, err
+	}
 	defer clear(saved)
-	return bytes.Clone(Decode(saved)), err
+	text, err := ToUTF8(saved)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", name, err)
+	}
+	defer clear(text)
+	return bytes.Clone(bytes.TrimPrefix(text, []byte(byteOrderMark))), nil
 }
 
 // ReadBytes is os.ReadFile with a limit. A regular file above it is refused unread, and any other as soon as it

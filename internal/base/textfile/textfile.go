@@ -15,36 +15,32 @@ const byteOrderMark = "\ufeff"
 
 // These errors continue a sentence that begins with the name of the file.
 var (
-	errUTF32  = errors.New("is text in UTF-32: save it as UTF-8")
-	errBroken = errors.New("begins as UTF-16, but is cut off or goes on in another encoding: save it as UTF-8")
+	errUTF32    = errors.New("is text in UTF-32: save it as UTF-8")
+	errUnmarked = errors.New("is not text, or is UTF-16 without a byte order mark: save it as UTF-8")
+	errBroken   = errors.New("begins as UTF-16, but is cut off or goes on in another encoding: save it as UTF-8")
 )
 
-// IsUTF16 reports whether a text is in UTF-16: it has that byte order mark, or begins with two
-// ASCII characters in that encoding.
-func IsUTF16(text []byte) bool { return byteOrder(text) != nil }
-
-func byteOrder(text []byte) binary.ByteOrder {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		ascii := func(at int) bool { return '\t' <= order.Uint16(text[at:]) && order.Uint16(text[at:]) <= '~' }
-		marked := len(text) >= 2 && order.Uint16(text) == 0xfeff
-		if marked || len(text) >= 4 && ascii(0) && ascii(2) {
-			return order
-		}
-	}
-	return nil
+// IsUTF16 reports whether a text begins with a byte order mark of UTF-16.
+func IsUTF16(text []byte) bool {
+	return bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff"))
 }
 
 // ToUTF8 converts UTF-16 into new memory, and drops its byte order mark. It returns any other text as it is.
 // Malformed UTF-16 is an error, because a replacement character would change a secret.
 func ToUTF8(text []byte) ([]byte, error) {
-	order := byteOrder(text)
 	switch {
 	case bytes.HasPrefix(text, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(text, []byte("\x00\x00\xfe\xff")):
 		return nil, errUTF32
-	case order == nil:
+	case !IsUTF16(text) && len(text) >= 4 && (text[0]|text[2] == 0 || text[1]|text[3] == 0):
+		return nil, errUnmarked
+	case !IsUTF16(text):
 		return text, nil
 	case len(text)%2 != 0:
 		return nil, errBroken
+	}
+	var order binary.ByteOrder = binary.BigEndian
+	if text[0] == 0xff {
+		order = binary.LittleEndian
 	}
 	out := make([]byte, 0, len(text)/2*3) // It never grows, which would leave a copy.
 	for ; len(text) > 0; text = text[2:] {
