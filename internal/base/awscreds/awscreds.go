@@ -135,12 +135,13 @@ func fromEnvironment() (credentials.Value, error) {
 var (
 	errNoProfile = errors.New("it is in neither ~/.aws/config nor ~/.aws/credentials")
 	errNoKeys    = errors.New("it has no keys, SSO login or credential_process")
+	errSyntax    = errors.New("~/.aws/config or ~/.aws/credentials has a line that is neither [PROFILE] nor NAME = VALUE")
 	errRole      = errors.New("its role_arn is not supported: use a second profile with credential_process = aws configure export-credentials --profile NAME")
 )
 
 func fromProfile(ctx context.Context) (credentials.Value, error) {
-	if profileHasRole() { // The library would sign with the profile's own keys, which are another identity.
-		return credentials.Value{}, errRole
+	if err := checkProfile(); err != nil {
+		return credentials.Value{}, err
 	}
 	client, err := serviceClient()
 	if err != nil {
@@ -156,19 +157,26 @@ func fromProfile(ctx context.Context) (credentials.Value, error) {
 	return value, err
 }
 
-// profileHasRole reports whether the selected profile asks for an identity by role_arn.
-func profileHasRole() bool {
+// checkProfile refuses what the library would mishandle. Its error for a malformed line quotes that line, which may
+// have the secret key. For a profile with role_arn, it would sign with the profile's own keys, which are another identity.
+func checkProfile() error {
 	home, _ := os.UserHomeDir() // Without one, only the variables name files.
 	files, err := ini.LooseLoad(
 		cmp.Or(os.Getenv("AWS_CONFIG_FILE"), filepath.Join(home, ".aws", "config")),
 		cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), filepath.Join(home, ".aws", "credentials")))
+	if _, unreadable := errors.AsType[*fs.PathError](err); unreadable {
+		return nil // The library decides whether that file is needed.
+	}
 	if err != nil {
-		return false
+		return errSyntax
 	}
 	// HasKey would also look in "a" for the profile "a.b".
 	hasRole := func(section string) bool { return files.Section(section).KeysHash()["role_arn"] != "" }
 	name := cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	return hasRole(name) || hasRole("profile "+name)
+	if hasRole(name) || hasRole("profile "+name) {
+		return errRole
+	}
+	return nil
 }
 
 // isAbsent reports whether err means that there is no such profile, and not that the profile fails. The library has

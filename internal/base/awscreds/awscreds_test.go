@@ -46,6 +46,7 @@ func TestSources(t *testing.T) {
 		"default profile":       {"AWS_CONFIG_FILE=file", "[default]\n" + keys, "key FILE"},
 		"named profile":         {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\n" + keys, "key FILE"},
 		"mistyped profile":      {"AWS_CONFIG_FILE=file AWS_PROFILE=b", "[profile a]\n" + keys, `"b" (AWS_PROFILE): it is in neither`},
+		"line without a name":   {"AWS_SHARED_CREDENTIALS_FILE=file", "[default]\nhidden\n", "neither [PROFILE] nor NAME = VALUE"},
 		"profile with a role":   {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\nrole_arn = x", "role_arn is not supported"},
 		"default with a role":   {"AWS_CONFIG_FILE=file", "[default]\nrole_arn = x", "role_arn is not supported"},
 		"keys and a role":       {"AWS_CONFIG_FILE=file AWS_PROFILE=a", "[profile a]\nrole_arn = x\n" + keys, "role_arn is not supported"},
