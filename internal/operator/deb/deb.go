@@ -3,23 +3,17 @@
 package deb
 
 import (
-	"archive/tar"
-	"bufio"
-	"compress/gzip"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"net/textproto"
 	"os"
-	"path"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
+	"pault.ag/go/debian/deb"
 	"pault.ag/go/debian/version"
 
 	"github.com/dsvault/dsv"
@@ -33,9 +27,6 @@ const (
 
 // anyArchitecture is the architecture of a package that fits every machine.
 const anyArchitecture = "all"
-
-// maxControlBytes bounds the unpacked archive that has the control file.
-const maxControlBytes = 1 << 20
 
 // Package is a package file.
 type Package struct {
@@ -109,16 +100,19 @@ func read(path string) (Package, error) {
 		return Package{}, err
 	}
 	defer f.Close()
-	sum := sha256.New()
-	fields, err := readArchive(io.TeeReader(f, sum))
+	fields, err := readControl(io.NewSectionReader(f, 0, info.Size()))
 	if err != nil {
+		return Package{}, err
+	}
+	sum := sha256.New()
+	if _, err := io.Copy(sum, f); err != nil {
 		return Package{}, err
 	}
 	p := Package{
 		Path:         path,
-		Name:         fields.Get("Package"),
-		Version:      fields.Get("Version"),
-		Architecture: fields.Get("Architecture"),
+		Name:         fields["Package"],
+		Version:      fields["Version"],
+		Architecture: fields["Architecture"],
 		SHA256:       hex.EncodeToString(sum.Sum(nil)),
 	}
 	switch {
@@ -135,9 +129,9 @@ func read(path string) (Package, error) {
 var isVersion = regexp.MustCompile(`^[\w.+:~-]{1,100}$`).MatchString
 
 // levelOf returns the level that a package states. Those of 0.4 and 0.5 state none.
-func levelOf(fields textproto.MIMEHeader) (int, error) {
-	version := fields.Get("Version")
-	switch stated := fields.Get("DSV-Level"); {
+func levelOf(fields map[string]string) (int, error) {
+	version := fields["Version"]
+	switch stated := fields["DSV-Level"]; {
 	case stated != "":
 		return strconv.Atoi(stated)
 	case strings.HasPrefix(version, "1:0.5."):
@@ -148,72 +142,23 @@ func levelOf(fields textproto.MIMEHeader) (int, error) {
 	return 0, errors.New("it is older than release 0.4, so install it by hand: see docs/operate/upgrade-older.md")
 }
 
-// The layout of an ar archive, which deb(5) describes.
-const (
-	archiveMagic = "!<arch>\n"
-	headerSize   = 60
-	nameEnd      = 16
-	sizeStart    = 48
-	sizeEnd      = 58
-)
+var errDamaged = errors.New("it is not a Debian package, or is cut short or damaged: download it again")
 
-var errDamaged = errors.New("it is cut short or damaged: download it again")
-
-// readArchive reads a package to its end, and returns the fields of its control file.
-func readArchive(r io.Reader) (textproto.MIMEHeader, error) {
-	magic := make([]byte, len(archiveMagic))
-	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != archiveMagic {
-		return nil, errors.New("it is not a Debian package")
-	}
-	var fields textproto.MIMEHeader
-	hasData := false
-	for {
-		header := make([]byte, headerSize)
-		_, err := io.ReadFull(r, header)
-		if errors.Is(err, io.EOF) && fields != nil && hasData {
-			return fields, nil
-		}
-		size, sizeErr := strconv.ParseUint(strings.TrimSpace(string(header[sizeStart:sizeEnd])), 10, 40)
-		if err != nil || sizeErr != nil {
-			return nil, errDamaged
-		}
-		name := strings.TrimRight(string(header[:nameEnd]), "/ ")
-		member := &io.LimitedReader{R: r, N: int64(size + size%2)} // Each member is padded to an even size.
-		if compression, ok := strings.CutPrefix(name, "control.tar"); ok {
-			fields, err = readControl(io.LimitReader(member, int64(size)), compression)
-		}
-		hasData = hasData || strings.HasPrefix(name, "data.tar")
-		_, skipErr := io.Copy(io.Discard, member)
-		if err != nil || skipErr != nil || member.N > 0 {
-			return nil, errDamaged
-		}
-	}
-}
-
-// readControl returns the fields of the control file in a tar archive.
-func readControl(r io.Reader, compression string) (_ textproto.MIMEHeader, err error) {
-	switch compression {
-	case ".xz":
-		r, err = xz.NewReader(r)
-	case ".gz":
-		r, err = gzip.NewReader(r)
-	case ".zst":
-		var decoder *zstd.Decoder
-		decoder, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1)) // This starts no goroutine.
-		r = decoder
-	}
+// readControl returns the fields of a package's control file. The library's errors quote the file, so none is passed on.
+func readControl(file *io.SectionReader) (map[string]string, error) {
+	archive, err := deb.Load(file, "")
 	if err != nil {
-		return nil, err
+		return nil, errDamaged
 	}
-	files := tar.NewReader(io.LimitReader(r, maxControlBytes))
-	for {
-		header, err := files.Next()
-		if err != nil {
-			return nil, err
-		}
-		if path.Clean(header.Name) == "control" {
-			paragraph := io.MultiReader(files, strings.NewReader("\n\n"))
-			return textproto.NewReader(bufio.NewReader(paragraph)).ReadMIMEHeader()
-		}
+	defer archive.Close()
+	// The library does not notice that the last member is cut short.
+	var end int64
+	for _, member := range archive.ArContent {
+		_, offset, size := member.Data.Outer()
+		end = max(end, offset+size+size%2) // Each member is padded to an even size.
 	}
+	if end != file.Size() {
+		return nil, errDamaged
+	}
+	return archive.Control.Values, nil
 }

@@ -1,8 +1,10 @@
 package deb
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,17 +62,18 @@ func TestReadRefuses(t *testing.T) {
 		"not a Debian package":  {"deb.go"},
 		`the package "curl"`:    {build(t, "gzip", "curl", "1", "")},
 		"names dsv twice":       {good, build(t, "gzip", DSV, "1:0.5.1", "")},
-		"no valid version":      {build(t, "gzip", Kafka, "1;reboot", "")},
+		"or damaged":            {build(t, "gzip", Kafka, "1;reboot", "")},
+		"no valid version":      {build(t, "gzip", Kafka, strings.Repeat("1", 101), "")},
 		"older than release 0.": {build(t, "gzip", DSV, "0.2", "")},
 	} {
-		if _, err := ReadAll(paths); !strings.Contains(fmt.Sprint(err), want) {
+		if _, err := ReadAll(paths); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), "reboot") {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 
 	whole := crypt.Must(os.ReadFile(good))
 	for size := range whole {
-		if _, err := readArchive(strings.NewReader(string(whole[:size]))); err == nil {
+		if _, err := readControl(io.NewSectionReader(bytes.NewReader(whole), 0, int64(size))); err == nil {
 			t.Errorf("the first %d of %d bytes passed for a package", size, len(whole))
 		}
 	}
