@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 var tools = flag.Bool("tools", false, "prometheus, promtool, helm, kubernetes-validate and systemd-analyze are in PATH")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv/internal/base/parse"
 )
@@ -31,7 +31,8 @@ func (list Errors) Error() string {
 }
 
 // Decoder reads YAML into Go values, by the tags of package yaml. Numbers, durations and times follow package
-// parse. The zero Decoder refuses unknown keys, repeated keys and keys without a value.
+// parse, whereas the library reads 010 as 8 and knows no days. The zero Decoder refuses unknown keys, repeated keys
+// and keys without a value.
 type Decoder struct {
 	SkipNull    bool // A key without a value counts as left out.
 	SkipUnknown bool // Keys that no field has are ignored, as for a file that a later release may have written.
@@ -110,7 +111,7 @@ func (d *Decoder) addOwn(n *yaml.Node, path string, err error) {
 		for _, e := range inner {
 			d.fail(&yaml.Node{Line: e.Line}, join(path, e.Path), e.Cause)
 		}
-	} else if _, ok := errors.AsType[*yaml.TypeError](err); ok { // Its text has the value and a type of Go.
+	} else if _, ok := errors.AsType[*yaml.LoadError](err); ok { // Its text has the value and a type of Go.
 		d.fail(n, path, "has a value of the wrong type")
 	} else if err != nil {
 		d.fail(n, path, err.Error())
@@ -149,10 +150,11 @@ func setScalar(n *yaml.Node, v reflect.Value) (err error) {
 	case readsText:
 		return v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText([]byte(n.Value))
 	default:
-		if n.Decode(v.Addr().Interface()) != nil {
+		var text string // For any other type, the library would silently skip the value <<.
+		if v.Kind() != reflect.String || n.Decode(&text) != nil {
 			return errors.New("must be text")
 		}
-		return nil
+		value = text
 	}
 	if err == nil {
 		v.Set(reflect.ValueOf(value).Convert(v.Type()))

@@ -5,11 +5,11 @@ package yamlfile
 import (
 	"bytes"
 	"fmt"
-	"io"
-	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v4/plugin/loaderlimits"
 
+	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
@@ -73,53 +73,38 @@ func Document(text []byte) (*yaml.Node, error) {
 // Documents returns the root of each document that is not empty. The caller limits the size of the text. A walk
 // that follows aliases ends, and stays in proportion to the text. The error is an *Error.
 func Documents(text []byte) ([]*yaml.Node, error) {
-	if line := deepLine(text); line > 0 {
-		return nil, &Error{Line: line, Cause: tooDeep}
+	var documents []yaml.Node
+	limits := yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthValue(maxDepth)))
+	if err := yaml.Load(asVersion11(text), &documents, yaml.WithAllDocuments(), limits); err != nil {
+		return nil, syntaxError(text, err)
 	}
-	text = asVersion11(text)
-	source := &lineReader{text: text}
-	roots, err := parseAll(source)
-	if err != nil {
-		return nil, syntaxError(text, source.offset, err)
-	}
+	var roots []*yaml.Node
 	m := measurer{anchored: map[*yaml.Node]*extent{}, budget: maxAliased + len(text)}
-	for _, root := range roots {
+	for _, document := range documents {
+		root := document.Content[0]
 		if _, err := m.measure(root, 1); err != nil {
 			return nil, err
+		}
+		if !isNull(root) {
+			roots = append(roots, root)
 		}
 	}
 	return roots, nil
 }
 
+var version12 = lazy.Regexp(`(?m)^%YAML[ \t]+1\.2\b`)
+
 // asVersion11 changes a directive that the parser refuses. The versions do not differ in the text of a scalar.
 func asVersion11(text []byte) []byte {
-	const directive = "%YAML 1.2"
 	if !bytes.Contains(text, []byte("%YAML")) {
 		return text
 	}
-	changed := make([]byte, 0, len(text))
-	for line := range bytes.Lines(text) {
-		if line[0] == '%' && strings.HasPrefix(strings.Join(strings.Fields(string(line)), " ")+" ", directive+" ") {
-			line = bytes.Replace(line, []byte("1.2"), []byte("1.1"), 1)
-		}
-		changed = append(changed, line...)
-	}
-	return changed
+	return version12().ReplaceAllLiteral(text, []byte("%YAML 1.1"))
 }
 
-func parseAll(source io.Reader) (roots []*yaml.Node, _ error) {
-	d := yaml.NewDecoder(source)
-	for {
-		var document yaml.Node
-		switch err := d.Decode(&document); {
-		case err == io.EOF:
-			return roots, nil
-		case err != nil:
-			return nil, err
-		case !isNull(document.Content[0]):
-			roots = append(roots, document.Content[0])
-		}
-	}
+// Marshal writes YAML for people to read and edit: indented by two spaces, and without folding long lines.
+func Marshal(v any) ([]byte, error) {
+	return yaml.Dump(v, yaml.WithV3Defaults(), yaml.WithIndent(2), yaml.WithLineWidth(-1))
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
@@ -127,7 +112,8 @@ func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag(
 // extent is the size of a value with all its aliases written out.
 type extent struct{ values, depth int }
 
-// measurer checks depth and aliases, and visits each node once.
+// measurer checks depth and aliases, and visits each node once. The library counts aliases only when it fills Go
+// values, and counts the depth of blocks and of brackets apart.
 type measurer struct {
 	anchored map[*yaml.Node]*extent // nil while the node is being measured
 	budget   int                    // values that aliases may still add

@@ -4,11 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 )
 
 type inner struct {
@@ -62,6 +63,22 @@ func TestDecode(t *testing.T) {
 	}
 }
 
+func TestTextsSurviveMarshal(t *testing.T) {
+	type word string
+	want := []word{"<<", "", "no", "010", "~", " a\nb", "\ta\nb", "\n a", "a \nb\n\n", "a\r\n", "\x7f\u0085", "\xff", word(strings.Repeat("long line ", 20) + "end")}
+	text, err := Marshal(want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []word
+	if err := new(Decoder).Unmarshal(append(text, "- <<\n"...), &got); err != nil || !slices.Equal(got, append(want, "<<")) {
+		t.Errorf("%s gives %q, %v", text, got, err)
+	}
+	if !strings.Contains(string(text), string(want[len(want)-1])) {
+		t.Errorf("a long line is folded: %s", text)
+	}
+}
+
 func aliasBomb() string {
 	text := "a0: &a0 [x, x]\n"
 	for i := range 80 {
@@ -97,6 +114,10 @@ var faults = map[string]string{
 	"count: 1\nlist: [a, b\non: true\n":             "line 2: a comma or a closing bracket",
 	"count: 1\n\nname: caf\xe9\non: true\n":         "line 3: the line is not in UTF-8",
 	"count: 1\nname: a\x01\n":                       "line 2: the line has a control character",
+	"count: 1\nname: 'a'#hunter2":                   "line 2: a # follows a closing quote",
+	"count: 1\nname: \"\\xhunter2\"":                `line 2: a \ in double quotes`,
+	"count: 1\nname: !!int hunter2":                 "line 2: name: must be text",
+	"count: 1\nname: !hunter2! a":                   "line 2: the indentation is wrong, or a value that begins with a special",
 	"count: 1\nlist: &a [*a]":                       "line 2: an alias is used inside",
 	"\nlist: " + strings.Repeat("[", 20000):         "line 2: " + tooDeep,
 	"\n\n" + strings.Repeat("- ", 1500):             "line 3: " + tooDeep,
@@ -127,11 +148,11 @@ func TestFaultsOfALongText(t *testing.T) {
 	}
 }
 
-func TestDepthIsFoundBeforeParsing(t *testing.T) {
+func TestDepthIsLimited(t *testing.T) {
 	brackets := strings.Repeat("[", 2*maxDepth)
 	for _, deep := range []string{"b: " + brackets, strings.Repeat("- ", 2*maxDepth), strings.Repeat("{b: ", 2*maxDepth)} {
-		if line := deepLine([]byte("a: |\n  it's\nc: 'd'\n" + deep)); line != 4 {
-			t.Errorf("%.20q is found in line %d", deep, line)
+		if _, err := Documents([]byte("a: |\n  it's\nc:\n  " + deep)); fmt.Sprint(err) != "line 4: "+tooDeep {
+			t.Errorf("%.20q gives %v", deep, err)
 		}
 	}
 	for _, text := range []string{"a: 'X'", "a: bX", "# X", "a: |\n\n  X", "a: \"b\n  X\"", "a: \"b\\\"\n  X\""} {

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"

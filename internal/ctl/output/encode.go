@@ -1,12 +1,13 @@
 package output
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 // JSON returns v as indented JSON with a final line end. All control characters are escaped.
@@ -47,13 +48,7 @@ func yamlOf(b []byte) ([]byte, error) {
 		return nil, err
 	}
 	useBlockStyle(&n)
-	var out bytes.Buffer
-	e := yaml.NewEncoder(&out)
-	e.SetIndent(2)
-	if err := e.Encode(&n); err != nil {
-		return nil, err
-	}
-	return out.Bytes(), e.Close()
+	return yamlfile.Marshal(&n)
 }
 
 // oldYAML matches strings that YAML 1.1 parsers may read as another type, judging by their first letter, and that the

@@ -1,11 +1,12 @@
 package policyfile
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/dsvault/dsv/internal/base/yamlfile"
 )
 
 // NewDocument returns a document to which items can be added.
@@ -32,15 +33,7 @@ func (d Document) encode(complete bool) ([]byte, error) {
 		dropUnset(&root)
 	}
 	inlineLists(&root)
-
-	var text bytes.Buffer
-	encoder := yaml.NewEncoder(&text)
-	encoder.SetIndent(2)
-	if err := encoder.Encode(&root); err != nil {
-		return nil, err
-	}
-	err := encoder.Close()
-	return text.Bytes(), err
+	return yamlfile.Marshal(&root)
 }
 
 // dropUnset removes the fields of a mapping that have their zero value.

@@ -4,7 +4,6 @@
 package project
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,8 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"unicode"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
@@ -136,16 +133,15 @@ const heading = "# The settings of dsvctl for this project. They take effect onc
 
 // Write saves the file.
 func (f File) Write(ctx context.Context) error {
-	text := bytes.NewBufferString(heading)
-	encoder := yaml.NewEncoder(text)
-	encoder.SetIndent(2)
-	if err := errors.Join(encoder.Encode(f.Settings), encoder.Close()); err != nil {
+	text, err := yamlfile.Marshal(f.Settings)
+	if err != nil {
 		return err
 	}
-	if text.Len() > maxSize {
+	text = append([]byte(heading), text...)
+	if len(text) > maxSize {
 		return fmt.Errorf("%s would be larger than the %d KiB that a project file may have", f.Path, maxSize>>10)
 	}
-	return write(ctx, f.Path, text.Bytes(), 0o644)
+	return write(ctx, f.Path, text, 0o644)
 }
 
 func write(ctx context.Context, path string, text []byte, mode fs.FileMode) error {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -292,15 +291,15 @@ func TestWhatAReaderWouldChangeIsRefused(t *testing.T) {
 
 func TestXMLStaysInUTF16(t *testing.T) {
 	const declaration = `<?xml version="1.0" encoding="UTF-16"?>`
-	for _, unit := range []string{"%c\x00", "\x00%c"} {
+	for mark, unit := range map[string]string{"\xff\xfe": "%c\x00", "\xfe\xff": "\x00%c"} {
 		encode := func(text string) (out string) {
 			for _, c := range text {
 				out += fmt.Sprintf(unit, c)
 			}
 			return out
 		}
-		got, fault := rendered("a", encode(declaration+"<a>secret(A)</a>"), "é")
-		if want := encode(declaration + "<a>&#xE9;</a>"); len(got) < 2 || got[2:] != want || !textfile.IsUTF16([]byte(got)) {
+		got, fault := rendered("a", mark+encode(declaration+"<a>secret(A)</a>"), "é")
+		if want := encode(declaration + "<a>&#xE9;</a>"); got != mark+want {
 			t.Errorf("got %q, want %q: %s", got, want, fault)
 		}
 	}

@@ -66,6 +66,8 @@ type yamlScan struct {
 	inBase64 bool
 }
 
+// scanYAML must judge a text as the programs that read it do, so it parses with version 3 of the library. Version 4
+// takes keys of any length, which those refuse, and refuses a comment directly after a quote, which they take.
 func scanYAML(s *scan, h hints) error {
 	y := yamlScan{scan: s, offsets: map[int]int{}, forHelm: h.isNamed(helmFiles)}
 	y.byNode = map[*yaml.Node]*field{}

@@ -8,7 +8,7 @@ import (
 	"io"
 
 	"github.com/tailscale/hujson"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
 )

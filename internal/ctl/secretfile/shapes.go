@@ -3,7 +3,7 @@ package secretfile
 import (
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv/internal/base/lazy"
 )

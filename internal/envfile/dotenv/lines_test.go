@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v3" // It stands for the parsers of other programs.
 
 	"github.com/dsvault/dsv"
 )

@@ -13,7 +13,7 @@ import (
 	composenv "github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/google/go-cmp/cmp"
 	"github.com/joho/godotenv"
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v3" // It stands for the parsers of other programs.
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/kit/need"

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keys/keeper"

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv/deploy/systemd"
 	"github.com/dsvault/dsv/internal/base/address"

@@ -22,7 +22,7 @@ import (
 	"sync"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"

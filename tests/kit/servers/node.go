@@ -3,7 +3,7 @@ package servers
 import (
 	"os"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
