@@ -1,4 +1,4 @@
-// Package base64text says which bytes of a text are base64, and where that goes on in the next line of a log. The
+// Package base64text decodes the base64 in a text, and says where that goes on in the next line of a log. The
 // search for values and the search for packed data both use it.
 package base64text
 

@@ -146,19 +146,13 @@ func (run *base64Run) looksEncoded(text []byte) bool {
 func (run *base64Run) pack(text []byte) {
 	size := run.count*6/8 + 17
 	packed := slices.Grow(run.packed[:0], size)[:size]
-	var word uint64
-	var n, bits int
+	var d base64text.Decoder
+	n := 0
 	for _, p := range run.pieces {
-		for _, b := range p.chars(text) {
-			word = word<<6 | uint64(sextets[b])
-			if bits += 6; bits == 48 {
-				binary.BigEndian.PutUint64(packed[n:], word<<16)
-				n += 6
-				bits = 0
-			}
-		}
+		more, _ := d.Decode(packed[n:], p.chars(text))
+		n += more
 	}
-	binary.BigEndian.PutUint64(packed[n:], word<<(64-bits))
+	packed[n] = byte(d.Bits << (8 - d.Pending))
 	run.packed = packed
 }
 

@@ -52,13 +52,13 @@ func base64Formats() (all []format) {
 // come before it. A digit that it shares with those is left out, and the decoder starts with the magic's bits of it.
 func encodingsOf(magic string) (all []format) {
 	for before, shared := range []int{0, 4, 2} {
-		start := base64Decoder{bits: uint(magic[0]) >> (8 - shared), pending: shared}
+		start := base64text.Decoder{Bits: uint64(magic[0]) >> (8 - shared), Pending: shared}
 		digits := base64.StdEncoding.EncodeToString(append(make([]byte, before), magic...))
 		digits = digits[(before*8+shared)/6 : (before+len(magic))*8/6]
 		for _, spelling := range spellingsOf(digits) {
 			all = append(all, format{
 				name: "base64", magic: spelling, weak: true, sharedBits: shared,
-				isHeader: start.findsPacked,
+				isHeader: func(head []byte) bool { return findsPacked(start, head) },
 				read:     func(l *level) error { return l.readBase64(start) },
 			})
 		}
@@ -76,14 +76,14 @@ func spellingsOf(digits string) []string {
 }
 
 // findsPacked reports whether head decodes to the header of packed data. That may go on in the next line.
-func (d base64Decoder) findsPacked(head []byte) bool {
+func findsPacked(d base64text.Decoder, head []byte) bool {
 	decoded := make([]byte, 96)
-	n, used := d.decode(decoded, head)
+	n, used := d.Decode(decoded, head)
 	if rest := head[used:min(len(head), used+maxGap)]; hasPrefix(rest, "\n") || hasPrefix(rest, "\r\n") {
-		more, _ := d.decode(decoded[n:], bytes.TrimSpace(rest))
+		more, _ := d.Decode(decoded[n:], bytes.TrimSpace(rest))
 		n += more
 	}
-	if decoded = decoded[:n]; d.digits < minLine {
+	if decoded = decoded[:n]; d.Digits < minLine {
 		return false
 	}
 	for _, f := range inBase64 {
@@ -91,13 +91,13 @@ func (d base64Decoder) findsPacked(head []byte) bool {
 			return f.isHeader(decoded)
 		}
 	}
-	return base64Decoder{}.findsPacked(decoded)
+	return findsPacked(base64text.Decoder{}, decoded)
 }
 
 // readBase64 walks the decoded bytes. The digits are passed on as text too, since a value may be just that text.
-func (l *level) readBase64(start base64Decoder) error {
-	start.digits = minLine // The first line may have begun before the packed data.
-	decoded := &base64Reader{base64Decoder: start, text: l}
+func (l *level) readBase64(start base64text.Decoder) error {
+	start.Digits = minLine // The first line may have begun before the packed data.
+	decoded := &base64Reader{Decoder: start, text: l}
 	_ = l.inner(l.base64Name(), l.charged(decoded)) // The level above reports a failure of the source.
 	return nil
 }
@@ -105,32 +105,6 @@ func (l *level) readBase64(start base64Decoder) error {
 // base64Name names the contents of the base64 with which the level goes on.
 func (l *level) base64Name() string {
 	return fmt.Sprintf("%s%s(base64 in line %d)", l.name, Separator, l.lineEnds+1)
-}
-
-// base64Decoder decodes digit by digit. Unlike the package base64, it can stop at any byte that is no digit.
-type base64Decoder struct {
-	bits    uint
-	pending int // how many of bits are not decoded yet
-	digits  int // in the current line
-}
-
-// decode returns how many bytes it has decoded, and how much of text that took.
-func (d *base64Decoder) decode(into, text []byte) (n, used int) {
-	for n < len(into) {
-		value, length := base64text.DigitAt(text[used:])
-		if length == 0 {
-			break
-		}
-		used += length
-		d.digits++
-		d.bits = d.bits<<6 | uint(value)
-		if d.pending += 6; d.pending >= 8 {
-			d.pending -= 8
-			into[n] = byte(d.bits >> d.pending)
-			n++
-		}
-	}
-	return n, used
 }
 
 // textSource is a level, or a preview of one.
@@ -142,21 +116,21 @@ type textSource interface {
 
 // base64Reader decodes the base64 with which a text goes on, over all its lines.
 type base64Reader struct {
-	base64Decoder
-	text   textSource
-	column int // at which the digits of the current line begin; 0 in the first line
+	base64text.Decoder // Its Digits are those of the current line.
+	text               textSource
+	column             int // at which the digits of the current line begin; 0 in the first line
 }
 
 func (r *base64Reader) Read(into []byte) (int, error) {
 	for {
 		head := r.text.head()
-		n, used := r.decode(into, head)
+		n, used := r.Decode(into, head)
 		if used == 0 {
 			if hasPrefix(head, "...") || hasPrefix(head, "…") || hasPrefix(head, " ...") || hasPrefix(head, "[...]") {
 				return 0, errElided
 			}
 			used = r.gap(head)
-			r.digits = 0
+			r.Digits = 0
 		}
 		if used == 0 {
 			return 0, cmp.Or(r.text.failure(), io.EOF)
@@ -174,7 +148,7 @@ var lineBreak = lazy.Regexp(`\A(?:(?:[ \t"'\x60,+\\]|\\[rn])*(?:\r\n?|\n)|(?:\\+
 // gap returns the distance to the digits of the next line, or 0 if the base64 ends here. It skips what stands before
 // them, such as indentation, a quote or the timestamp of a log. A wrong guess shows as damage of the packed data.
 func (r *base64Reader) gap(head []byte) int {
-	if r.digits < minLine {
+	if r.Digits < minLine {
 		return 0
 	}
 	lineStart := len(lineBreak().Find(head[:min(len(head), maxGap)]))
@@ -203,7 +177,7 @@ func (r *base64Reader) beginsOtherData(line []byte, start int) bool {
 		}
 		// A header that continues the digits may be that of a member, and the level below finds it in any case.
 		if f := recognize(line[i:], false, ""); f != nil {
-			continuesDigits := i >= start && start == r.column && (r.pending+6*(i-start))%8 == f.sharedBits
+			continuesDigits := i >= start && start == r.column && (r.Pending+6*(i-start))%8 == f.sharedBits
 			if !continuesDigits {
 				return true
 			}

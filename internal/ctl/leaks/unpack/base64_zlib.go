@@ -115,7 +115,7 @@ func mayPrecedePixels(head []byte) bool {
 func (l *level) passPixelsHeader() error {
 	head := l.head()
 	text := &preview{head}
-	decoded := &base64Reader{base64Decoder: base64Decoder{digits: minLine}, text: text}
+	decoded := &base64Reader{Decoder: base64text.Decoder{Digits: minLine}, text: text}
 	_, _ = io.CopyN(io.Discard, decoded, int64(len("DATx")))
 	l.pass(int64(len(head) - len(text.rest)))
 	return nil
