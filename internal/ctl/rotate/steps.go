@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -265,9 +267,10 @@ func (j *job) apply(ctx context.Context, r rotationRecord) error {
 
 // waitUntilAccepted tests the new password until the change has reached every replica and proxy.
 func (j *job) waitUntilAccepted(ctx context.Context, c target.Change) error {
-	for backoff := minBackoff; ; backoff *= 2 {
+	delays := backoff.ExponentialBackOff{InitialInterval: minBackoff, Multiplier: 2}
+	for {
 		err := j.Target.Test(ctx, c.To)
-		if err == nil || !sleep.For(ctx, backoff) || errors.Is(c.Wanted(ctx), errSuperseded) {
+		if err == nil || !sleep.For(ctx, delays.NextBackOff()) || errors.Is(c.Wanted(ctx), errSuperseded) {
 			return err
 		}
 	}

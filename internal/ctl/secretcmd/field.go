@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
@@ -63,14 +63,14 @@ func refuseToHideFields(ctx context.Context, a *cmdutil.App, c *client.Client, p
 
 // retryOnConflict calls try, which reads a secret and writes it, until no other write comes between the two.
 func retryOnConflict(ctx context.Context, p dsv.Path, try func() (_ dsv.Written, conflict bool, _ error)) (dsv.Written, error) {
-	const timeout, maxBackoff = time.Minute, 500 * time.Millisecond
-	deadline := time.Now().Add(timeout)
-	for backoff := 10 * time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+	deadline := time.Now().Add(time.Minute)
+	delays := backoff.ExponentialBackOff{InitialInterval: 5 * time.Millisecond, MaxInterval: time.Second / 4, Multiplier: 2, RandomizationFactor: 1}
+	for {
 		w, conflict, err := try()
 		if !conflict {
 			return w, err
 		}
-		if time.Now().After(deadline) || !sleep.For(ctx, rand.N(backoff)) {
+		if time.Now().After(deadline) || !sleep.For(ctx, delays.NextBackOff()) {
 			return w, dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others kept changing "+p.String()+", so nothing was stored: try again")
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cenkalti/backoff/v7"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/keys/custodian"
@@ -29,7 +31,7 @@ type Service struct {
 
 // Run serves until ctx is done. It fails only at its start, for a problem with the key that retrying cannot solve.
 func (s *Service) Run(ctx context.Context) error {
-	backoff := s.Interval
+	delays := backoff.ExponentialBackOff{InitialInterval: s.Interval, MaxInterval: max(maxBackoff, s.Interval), Multiplier: 2}
 	for {
 		settled, err := s.poll(ctx)
 		switch {
@@ -42,12 +44,11 @@ func (s *Service) Run(ctx context.Context) error {
 			s.Note("%v; trying again", err)
 		}
 		if settled {
-			backoff = s.Interval
+			delays.Reset()
 		}
-		if !sleep.For(ctx, backoff) {
+		if !sleep.For(ctx, delays.NextBackOff()) {
 			return nil
 		}
-		backoff = max(min(2*backoff, maxBackoff), s.Interval)
 	}
 }
 

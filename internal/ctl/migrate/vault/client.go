@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
@@ -22,6 +21,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cenkalti/backoff/v7"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -138,7 +139,9 @@ func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https"
 // Any other response is an error, after retries if the cause may be temporary.
 func (v *Client) get(ctx context.Context, route string, query url.Values) (vaultResponse, error) {
 	began := time.Now()
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	// The jitter keeps parallel readers apart.
+	delays := backoff.ExponentialBackOff{InitialInterval: minBackoff, MaxInterval: maxBackoff, Multiplier: 2, RandomizationFactor: 0.25}
+	for {
 		answer, err := v.follow(ctx, route, query)
 		if err == nil {
 			v.isDSV.Store(answer.header.Get("DSV-Code") != "")
@@ -154,7 +157,7 @@ func (v *Client) get(ctx context.Context, route string, query url.Values) (vault
 			return answer, err
 		}
 		serverDelay := retryAfter(answer.header)
-		delay := max(backoff, serverDelay) + rand.N(backoff/4) // the jitter keeps parallel readers apart
+		delay := max(serverDelay, delays.NextBackOff())
 		if v.stalledFor(began)+delay > v.retryTimeoutFor(answer, serverDelay) {
 			return answer, gaveUp(err, time.Since(began), serverDelay)
 		}
