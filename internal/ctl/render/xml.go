@@ -41,7 +41,7 @@ func encoderOf(saved []byte, text string) func(string) []byte {
 		return func(result string) []byte { return []byte(result) }
 	}
 	var order binary.AppendByteOrder = binary.LittleEndian
-	if saved[0] == 0xfe || saved[0] == 0 {
+	if saved[0] == 0xfe {
 		order = binary.BigEndian
 	}
 	return func(result string) (out []byte) {
