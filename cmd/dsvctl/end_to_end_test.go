@@ -67,7 +67,7 @@ func TestEndToEnd(t *testing.T) {
 }
 
 // TestAllScriptsEndToEnd runs the scripts about secrets, templates, programs and rotation with all namespaces protected.
-// A line with [!e2e] needs a gateway, or the faults and the clock of package apitest.
+// A line with [!e2e] needs a gateway, or an answer that TestScripts stages.
 func TestAllScriptsEndToEnd(t *testing.T) {
 	long.Only(t)
 	t.Run("cluster", func(t *testing.T) {

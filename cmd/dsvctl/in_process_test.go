@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -28,19 +29,20 @@ func runInProcess(t *testing.T, getenv func(string) string, line string) (string
 func TestSavedWhileSecretsAreStored(t *testing.T) {
 	const saved = "X=enc(\"one\")\nNEW=only-copy\n"
 	for _, linked := range []bool{false, true} { // a file with two names is written in place
-		v := apitest.New()
-		n := apitest.Serve(t, v, nil)
-		env := map[string]string{"DSV_ADDR": n.URL, "DSV_CA": n.CAFile, "DSV_TOKEN": v.Token(auth.AllVerbs, "")}
+		n := apitest.Serve(t, nil)
+		env := map[string]string{"DSV_ADDR": n.URL, "DSV_CA": n.CAFile, "DSV_TOKEN": n.Token(auth.AllVerbs, "")}
 		file := filepath.Join(t.TempDir(), "file")
 		if os.WriteFile(file, []byte("X=enc(\"one\")\n"), 0o600) != nil || linked && os.Link(file, file+"2") != nil {
 			t.Fatal("no file")
 		}
-		v.FailWith(func(op string) error {
-			if op != "batch" {
-				return nil
+		n.Intercept(func(c *api.Call, handle func(*api.Call) error) error {
+			if c.Route.Write {
+				time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
+				if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+					return err
+				}
 			}
-			time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
-			return os.WriteFile(file, []byte(saved), 0o600)
+			return handle(c)
 		})
 		printed, code := runInProcess(t, func(name string) string { return env[name] }, "env encrypt --in-place -n a "+file)
 		if got, _ := os.ReadFile(file); string(got) != saved || code == 0 || !strings.Contains(printed, "X=secret(X)") {

@@ -20,9 +20,8 @@ import (
 // asParent returns the variables and the arguments with which dsvctl runs a script of bash as its child.
 func asParent(t *testing.T, script string) (env []string, command string) {
 	t.Helper()
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	env = append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+v.Token(auth.AllVerbs, ""))
+	n := apitest.Serve(t, nil)
+	env = append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
 	dir := t.TempDir()
 	files := map[string]string{".env": "WORD=hello\n", "program": "#!" + need.Program(t, "bash") + "\n" + script}
 	for name, text := range files {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/exit"
+	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 	"github.com/dsvault/dsv/tests/kit/long"
 	"github.com/dsvault/dsv/tests/kit/pty"
@@ -25,9 +26,8 @@ import (
 func TestKeysAtAPrompt(t *testing.T) {
 	const ctrlC, ctrlD = "\x03", "\x04"
 	key := "-----BEGIN KEY-----\r" + strings.Repeat("MIIEvQIBADANBgkqhkiG9w0BAQEFAASC\r", 50) + "-----END KEY-----\r"
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+v.Token(auth.AllVerbs, ""))
+	n := apitest.Serve(t, nil)
+	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, []byte("X=enc(PW)\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -86,9 +86,8 @@ func TestAPromptHasPastesMarked(t *testing.T) {
 
 // TestSavedWhileAPromptWaits: what an editor saved meanwhile is not replaced.
 func TestSavedWhileAPromptWaits(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+v.Token(auth.AllVerbs, ""))
+	n := apitest.Serve(t, nil)
+	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
 	file := filepath.Join(t.TempDir(), "file")
 	save := func(text string) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
@@ -111,21 +110,20 @@ func TestSavedWhileAPromptWaits(t *testing.T) {
 // TestCtrlCWhileWaiting: for a server that is gone, for one that does not answer, for
 // input. Only a write that may have been done needs a word.
 func TestCtrlCWhileWaiting(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+v.Token(auth.AllVerbs, ""))
+	n := apitest.Serve(t, nil)
+	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	reached, leave := make(chan struct{}), make(chan struct{})
 	defer close(leave)
-	v.FailWith(func(op string) error {
-		if op == "undelete" {
+	n.Intercept(func(c *api.Call, handle func(*api.Call) error) error {
+		if strings.HasSuffix(c.Route.Pattern, "/undelete") {
 			reached <- struct{}{}
 			<-leave
 		}
-		return nil
+		return handle(c)
 	})
 	for _, c := range []struct {
 		command string
@@ -169,9 +167,8 @@ func TestCtrlCWhileWaiting(t *testing.T) {
 // TestRunIsTheProgram: the program has dsvctl's process, its terminal and signals,
 // and its own exit code.
 func TestRunIsTheProgram(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+v.Token(auth.AllVerbs, ""))
+	n := apitest.Serve(t, nil)
+	env := append(os.Environ(), "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		".env":    "WORD=hello\n",

@@ -27,12 +27,11 @@ func TestANodeThatFailsItsProbeSendsRefusedCallersAway(t *testing.T) {
 		{dsv.KindUnavailable, dsv.CodeWriteQuorum, true, false},
 		{dsv.KindNotFound, dsv.CodeNotFound, false, false},
 	} {
-		v := apitest.New()
-		n := apitest.Serve(t, v, func(c *api.Config) {
+		n := apitest.Serve(t, func(c *api.Config) {
 			c.Checks = func(need string) []api.Check { return []api.Check{{OK: tt.canWrite || need != "write"}} }
 		})
-		token := v.Token(auth.AllVerbs, "")
-		v.FailWith(func(string) error { return dsv.E(tt.kind, tt.code, "refused") })
+		token := n.Token(auth.AllVerbs, "")
+		n.FailWith(dsv.E(tt.kind, tt.code, "refused"))
 		r := apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, "")
 		apitest.MustStatus(t, r, tt.kind.Status())
 		if r.Close != tt.closes {
@@ -42,7 +41,7 @@ func TestANodeThatFailsItsProbeSendsRefusedCallersAway(t *testing.T) {
 }
 
 func TestAStoppingNodeAnswersWhomItHasAccepted(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	addr := n.URL[len("https://"):]
 	conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: n.Roots})
 	if err != nil {

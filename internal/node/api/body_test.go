@@ -37,10 +37,9 @@ func (stalledBody) Close() error { return nil }
 // hold the memory that was only announced, and everybody else is served.
 func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 	const requests, served, announced = 1100, apitest.MaxInFlight / 2, 12 << 20
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	h := n.Server.Handler()
-	token := "Bearer " + v.Token(auth.Read, "")
+	token := "Bearer " + n.Token(auth.Read, "")
 	before := heap()
 	end := make(chan struct{})
 	var reading, all sync.WaitGroup
@@ -66,7 +65,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 		<-refused
 	}
 	held := heap() - before
-	apitest.MustStatus(t, apitest.Call(t, n, "PUT", "/v1/ns/app/secrets/K?upsert=true", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), http.StatusOK)
+	apitest.MustStatus(t, apitest.Call(t, n, "PUT", "/v1/ns/app/secrets/K?upsert=true", n.Token(auth.AllVerbs, ""), `{"text":"x"}`), http.StatusOK)
 	close(end)
 	all.Wait()
 	if held > 64<<20 {
@@ -76,7 +75,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 
 // Unauthenticated clients that begin signed requests and never finish them do not keep an admin from revoking a token.
 func TestSlowUnauthenticatedClientsDoNotStopAdministration(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	end := make(chan struct{})
 	send := func(body io.Reader) int {
 		r := httptest.NewRequest("POST", "/v1/settings", body)
@@ -101,13 +100,8 @@ func TestSlowUnauthenticatedClientsDoNotStopAdministration(t *testing.T) {
 
 // A caller sends all of a request but its last byte, is dismissed, and sends that byte.
 func TestRevokedBeforeTheBodyEnds(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	text := v.Token(auth.AllVerbs, "")
-	admin, err := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := apitest.Serve(t, nil)
+	text := n.Token(auth.AllVerbs, "")
 	body, send := io.Pipe()
 	r := httptest.NewRequest("PUT", "/v1/ns/app/secrets/K?upsert=true", body)
 	r.Header = http.Header{"Authorization": {"Bearer " + text}, "Content-Type": {"application/json"}}
@@ -117,31 +111,27 @@ func TestRevokedBeforeTheBodyEnds(t *testing.T) {
 	if _, err := send.Write([]byte(`{"text":"x"`)); err != nil {
 		t.Fatal(err)
 	}
-	gone := auth.Revocation(text[len("dsv."):][:16])
-	admin.Sign("", gone)
-	if _, err := v.PutSetting(t.Context(), auth.ToAPISetting(gone)); err != nil {
-		t.Fatal(err)
-	}
+	n.Revoke(text)
 	_, _ = send.Write([]byte("}"))
 	_ = send.Close()
-	if <-done; w.Code != http.StatusUnauthorized || v.Count("put") != 0 {
-		t.Errorf("status %d, %d writes", w.Code, v.Count("put"))
+	if <-done; w.Code != http.StatusUnauthorized || n.Writes() != 0 {
+		t.Errorf("status %d, %d writes", w.Code, n.Writes())
 	}
 }
 
 // The bytes that one token's requests have sent are bounded too, and those of its answers.
 func TestBytesOfOneToken(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	api.HoldAtMost(n.Server, 1000)
-	token := v.Token(auth.AllVerbs, "")
+	token := n.Token(auth.AllVerbs, "")
 	put := func(size int) apitest.Reply {
 		return apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K?upsert=true", token, strings.Repeat("x", size), "Content-Type: application/octet-stream")
 	}
 	apitest.MustStatus(t, put(900), http.StatusOK)
 	apitest.MustStatus(t, put(900), http.StatusOK) // the first has given its share back
-	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusOK)
 	apitest.MustProblem(t, put(1001), http.StatusTooManyRequests, "too_many_requests")
+	api.HoldAtMost(n.Server, 10_000) // A read also holds the shards.
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusOK)
 	api.HoldAtMost(n.Server, 800)
 	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusTooManyRequests, "too_many_requests")
 	apitest.MustProblem(t, apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"get","key":"K"}]}`), http.StatusTooManyRequests, "too_many_requests")
@@ -150,9 +140,8 @@ func TestBytesOfOneToken(t *testing.T) {
 // Over HTTP/1.1 many clients send their whole body before they read. The 413
 // reaches them, and the connection stays for the next request.
 func TestTooLargeReachesWhoSendsFirst(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	token := v.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.AllVerbs, "")
 	conn, err := tls.Dial("tcp", strings.TrimPrefix(n.URL, "https://"), &tls.Config{RootCAs: n.Roots, NextProtos: []string{"http/1.1"}})
 	if err != nil {
 		t.Fatal(err)

@@ -30,17 +30,16 @@ func TestTheLargestTokenArrives(t *testing.T) {
 	}
 	s.Author = "0123456789abcdef"
 	b, _ := json.Marshal(auth.ToAPISetting(s))
-	if r := apitest.Call(t, apitest.Serve(t, apitest.New(), nil), "POST", "/v1/settings", "", string(b)); strings.Contains(r.Text, "did not arrive") {
+	if r := apitest.Call(t, apitest.Serve(t, nil), "POST", "/v1/settings", "", string(b)); strings.Contains(r.Text, "did not arrive") {
 		t.Errorf("%d bytes: %s", len(b), r.Text)
 	}
 }
 
 func TestAnEncInATextKeepsTheLimitOfValues(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxValue = 100 })
+	n := apitest.Serve(t, func(c *api.Config) { c.MaxValue = 100 })
 	for size, want := range map[int]int{100: http.StatusOK, 101: http.StatusRequestEntityTooLarge} {
 		body := fmt.Sprintf(`{"text": "B%d=enc('%s')"}`, size, strings.Repeat("x", size))
-		if r := apitest.Call(t, n, "POST", "/v1/ns/a/env", v.Token(auth.AllVerbs, ""), body); r.StatusCode != want {
+		if r := apitest.Call(t, n, "POST", "/v1/ns/a/env", n.Token(auth.AllVerbs, ""), body); r.StatusCode != want {
 			t.Errorf("%d bytes: %d %s", size, r.StatusCode, r.Text)
 		}
 	}
@@ -48,8 +47,8 @@ func TestAnEncInATextKeepsTheLimitOfValues(t *testing.T) {
 
 // A caller gets no more of a node's time by sending more bodies at once, or thousands of headers.
 func TestWhatOneTokenSendsIsBounded(t *testing.T) {
-	v := apitest.New()
-	n, token := apitest.Serve(t, v, nil), v.Token(auth.Read, "a")
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.Read, "a")
 	c := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}, MaxIdleConnsPerHost: 10}}
 	defer c.CloseIdleConnections()
 	post := func(body []byte, headers int) int {

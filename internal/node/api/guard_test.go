@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -57,8 +58,7 @@ func send(h http.Handler, rt api.Route, path, token string, header http.Header) 
 // TestEveryRouteHasAGuard walks the router, not the table: a handler that came
 // by another way than the table is found.
 func TestEveryRouteHasAGuard(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	table := map[string]api.Route{}
 	for _, rt := range n.Routes() {
 		table[rt.Method+" "+rt.Pattern] = rt
@@ -86,15 +86,21 @@ func TestEveryRouteHasAGuard(t *testing.T) {
 }
 
 func TestRoutesTimesRoles(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	h := n.Server.Handler()
 	everything := auth.AllVerbs
-	owner := v.Token(everything, "team-a")
+	owner := n.Token(everything, "team-a")
 	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/team-a/secrets/THERE", owner, `{"text":"x"}`), 201)
 
+	var handled atomic.Int64
+	n.Intercept(func(c *api.Call, handle func(*api.Call) error) error {
+		if !strings.HasPrefix(c.Route.Pattern, "/v1/audit/") { // Their handlers ask for the right.
+			handled.Add(1)
+		}
+		return handle(c)
+	})
 	right := map[api.Guard]string{
-		api.Authenticated: v.Token(auth.List|auth.Watch, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
+		api.Authenticated: n.Token(auth.List|auth.Watch, "elsewhere"), api.Observe: n.Token(auth.Observe, "elsewhere"),
 		api.Namespace: owner, api.Secret: owner,
 	}
 	for _, rt := range n.Routes() {
@@ -109,7 +115,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 			continue
 		}
 		there, absent := pathOf(rt, "team-a", "THERE"), pathOf(rt, "team-a", "ABSENT")
-		before := v.Count("")
+		before := handled.Load()
 		for role, token := range map[string]string{
 			"none": "", "garbage": "x", "unknown": string(auth.NewToken().Text().Reveal()), "upper": strings.ToUpper(owner),
 		} {
@@ -120,27 +126,30 @@ func TestRoutesTimesRoles(t *testing.T) {
 		}
 		denied := map[string]string{}
 		if rt.Guard != api.Authenticated && rt.Guard != api.Observe {
-			denied["other namespace"] = v.Token(everything, "team-ab", "team-b", "team-a/sub")
+			denied["other namespace"] = n.Token(everything, "team-ab", "team-b", "team-a/sub")
 		}
 		switch rt.Guard {
 		case api.Observe:
-			denied["no observe"] = v.Token(everything&^auth.Observe, "")
+			denied["no observe"] = n.Token(everything&^auth.Observe, "")
 		case api.Secret:
-			denied["verb missing"] = v.Token(everything&^rt.Verbs, "team-a")
+			denied["verb missing"] = n.Token(everything&^rt.Verbs, "team-a")
 		case api.Namespace:
-			denied["verbs missing"] = v.Token(everything&^rt.Verbs, "team-a")
+			denied["verbs missing"] = n.Token(everything&^rt.Verbs, "team-a")
 		}
 		allowed := right[rt.Guard]
+		if strings.HasSuffix(rt.Pattern, "/mount") { // The gateway asks for a right in the mount.
+			allowed = owner
+		}
 		if strings.HasPrefix(rt.Pattern, "/v1/audit/") { // Their handlers ask for the right.
-			denied["no audit"] = v.Token(everything&^auth.Audit, "")
-			denied["other namespace"] = v.Token(everything, "team-ab", "team-b", "team-a/sub")
+			denied["no audit"] = n.Token(everything&^auth.Audit, "")
+			denied["other namespace"] = n.Token(everything, "team-ab", "team-b", "team-a/sub")
 			if rt.Pattern == "/v1/audit/chains" {
 				denied["not all namespaces"] = owner
-				allowed = v.Token(auth.Audit, "")
+				allowed = n.Token(auth.Audit, "")
 			} else {
 				there += "?namespace=team-a&key=THERE"
 				absent += "?namespace=team-a&key=ABSENT"
-				allowed = v.Token(auth.Audit, "team-a")
+				allowed = n.Token(auth.Audit, "team-a")
 			}
 			if got := send(h, rt, rt.Pattern, denied["no audit"], nil); got.status != 403 {
 				t.Errorf("%s without the verb and without a filter: %+v", name, got)
@@ -152,8 +161,8 @@ func TestRoutesTimesRoles(t *testing.T) {
 				t.Errorf("%s as %s: %+v and %+v, want the same 403 with the body unread", name, role, a, b)
 			}
 		}
-		if after := v.Count(""); after != before {
-			t.Errorf("%s: refused callers reached the vault", name)
+		if after := handled.Load(); after != before {
+			t.Errorf("%s: refused callers reached the handler", name)
 		}
 		if got := send(h, rt, there, allowed, nil); got.status == 401 || got.status == 403 {
 			t.Errorf("%s: the right caller gets %d %s", name, got.status, got.body)
@@ -162,11 +171,11 @@ func TestRoutesTimesRoles(t *testing.T) {
 }
 
 func TestPutNeedsTheVerbsOfWhatItMayDo(t *testing.T) {
-	v := apitest.New()
-	h := apitest.Serve(t, v, nil).Server.Handler()
+	n := apitest.Serve(t, nil)
+	h := n.Server.Handler()
 	put := api.Route{Method: "PUT"}
-	create, update := v.Token(auth.Create, "a"), v.Token(auth.Update, "a")
-	both := v.Token(auth.Create|auth.Update, "a")
+	create, update := n.Token(auth.Create, "a"), n.Token(auth.Update, "a")
+	both := n.Token(auth.Create|auth.Update, "a")
 	onlyNew := http.Header{"If-None-Match": {"*"}}
 	for _, tt := range []struct {
 		name, path, token string
@@ -188,30 +197,28 @@ func TestPutNeedsTheVerbsOfWhatItMayDo(t *testing.T) {
 			t.Errorf("%s: %d %s", tt.name, got.status, got.body)
 		}
 	}
-	if n := v.Count("put") + v.Count("create") + v.Count("update"); n != 0 {
-		t.Errorf("%d writes took place", n)
+	if writes := n.Writes(); writes != 0 {
+		t.Errorf("%d writes took place", writes)
 	}
 }
 
 func TestBatchOperationsAreAuthorizedOneByOne(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	token := v.Token(auth.Create, "a")
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.Create, "a")
 	r := apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"create","key":"A","text":"1"},{"op":"delete","key":"B"}]}`)
 	p := apitest.MustProblem(t, r, 403, "denied")
-	if p.Index != 2 || v.Count("batch") != 0 {
-		t.Errorf("index %d, batches %d", p.Index, v.Count("batch"))
+	if p.Index != 2 || n.Writes() != 0 {
+		t.Errorf("index %d, batches %d", p.Index, n.Writes())
 	}
 	r = apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"put","key":"A","text":"1"}]}`)
 	apitest.MustProblem(t, r, 403, "denied")
 }
 
 func TestSealedAnswersProbesAlone(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	reason := "1 of 2 keepers hold this node's share"
 	n.Sealed.Store(&reason)
-	token := v.Token(auth.AllVerbs, "")
+	token := n.Token(auth.AllVerbs, "")
 	for _, rt := range n.Routes() {
 		got := send(n.Server.Handler(), rt, pathOf(rt, "a", "K"), token, nil)
 		switch {
@@ -244,7 +251,7 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 // The routes of the audit log do so in their handlers, which TestRoutesTimesRoles checks too.
 func TestRoutesThatAskForNoRight(t *testing.T) {
 	got := map[api.Guard]string{}
-	for _, rt := range apitest.Serve(t, apitest.New(), nil).Routes() {
+	for _, rt := range apitest.Serve(t, nil).Routes() {
 		got[rt.Guard] += " " + rt.Pattern
 	}
 	for guard, want := range map[api.Guard]string{

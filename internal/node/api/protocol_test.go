@@ -68,6 +68,13 @@ func plainCreate(c *api.Call) error {
 	return c.SendEmpty(http.StatusNoContent)
 }
 
+// timingOut lets each write pass its deadline.
+type timingOut struct{ api.Secrets }
+
+func (timingOut) Write(context.Context, *gateway.Session, dsv.Namespace, dsv.Op, gateway.Meta) (dsv.Written, error) {
+	return dsv.Written{}, context.DeadlineExceeded
+}
+
 func withPlain(c *api.Config) { c.Protocols = append(c.Protocols, plain{}) }
 
 func wantPlain(t *testing.T, r apitest.Reply, status int, text string) {
@@ -78,9 +85,8 @@ func wantPlain(t *testing.T, r apitest.Reply, status int, text string) {
 }
 
 func TestASecondProtocolPassesTheSamePipeline(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, withPlain)
-	token := v.Token(auth.AllVerbs, "a")
+	n := apitest.Serve(t, withPlain)
+	token := n.Token(auth.AllVerbs, "a")
 	own := "X-Plain-Token: " + token
 	const url, native = "/v1/a/plain/b/K", "/v1/ns/a%2Fb/secrets/K"
 
@@ -105,19 +111,18 @@ func TestASecondProtocolPassesTheSamePipeline(t *testing.T) {
 		t.Errorf("the metrics lack %s", series)
 	}
 
-	v.FailWith(func(string) error { return context.DeadlineExceeded })
+	n.Gateway.Secrets = timingOut{n.Gateway.Secrets}
 	wantPlain(t, apitest.Call(t, n, "POST", url, "", "value", own), 504, "error: outcome_unknown")
 	n.Sealed.Store(new("the node has stopped"))
 	wantPlain(t, apitest.Call(t, n, "GET", url, "", "", own), 503, "error: sealed")
 }
 
 func TestProtocolsShareACallersQuota(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, func(c *api.Config) {
+	n := apitest.Serve(t, func(c *api.Config) {
 		withPlain(c)
 		c.MaxInFlight = 1
 	})
-	token := v.Token(auth.AllVerbs, "")
+	token := n.Token(auth.AllVerbs, "")
 	inside, end, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)

@@ -25,7 +25,7 @@ import (
 // After a request, an unauthenticated client sends half of a handshake message of 256 KiB. TLS would keep it until the
 // rest comes.
 func TestHandshakeMessageThatNeverEnds(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	raw, err := net.Dial("tcp", strings.TrimPrefix(n.URL, "https://"))
 	if err != nil {
 		t.Fatal(err)

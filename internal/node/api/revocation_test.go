@@ -14,8 +14,7 @@ import (
 
 // Who has two tokens holds bodies back, with them and without. A revocation must get through.
 func TestARevocationGetsThrough(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	api.HoldAtMost(n.Server, 1<<20)
 	hold := func(path, token string, size int) {
 		body, send := io.Pipe()
@@ -31,8 +30,8 @@ func TestARevocationGetsThrough(t *testing.T) {
 		}
 		_, _ = send.Write(nil) // all before is counted
 	}
-	hold("/v1/ns/a/batch", v.Token(auth.Read, "a"), 512<<10-64)
-	hold("/v1/ns/a/batch", v.Token(auth.Read, "a"), 256<<10-64)
+	hold("/v1/ns/a/batch", n.Token(auth.Read, "a"), 512<<10-64)
+	hold("/v1/ns/a/batch", n.Token(auth.Read, "a"), 256<<10-64)
 	hold("/v1/settings", "", 64<<10)
 	hold("/v1/settings", "", 64<<10)
 	r := apitest.Call(t, n, "POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"operator","signature":"`+strings.Repeat("A", 86)+`=="}`)

@@ -14,15 +14,13 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/node/api"
-	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // TestErrorsOfTheVault maps every kind through the one table and hides causes.
 func TestErrorsOfTheVault(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	token := v.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.AllVerbs, "")
 	secret := errors.New("badger: key team-a/hunter2")
 	for _, tt := range []struct {
 		err    *dsv.Error
@@ -46,7 +44,7 @@ func TestErrorsOfTheVault(t *testing.T) {
 		{&dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Detail: "row hunter2", Err: secret},
 			500, dsv.Problem{Code: dsv.CodeInternal, Detail: "an internal error occurred; search the node's log for the request id"}},
 	} {
-		v.FailWith(func(string) error { return tt.err })
+		n.FailWith(tt.err)
 		r := apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, "")
 		p := apitest.MustProblem(t, r, tt.status, tt.err.Code)
 		tt.want.Type, tt.want.Title, tt.want.Status, tt.want.RequestID = "urn:dsv:problem:"+string(tt.err.Code), p.Title, tt.status, p.RequestID
@@ -60,19 +58,18 @@ func TestErrorsOfTheVault(t *testing.T) {
 			t.Errorf("Retry-After %q", r.Header.Get("Retry-After"))
 		}
 	}
-	v.FailWith(func(string) error { return errors.New("plain") })
+	n.FailWith(errors.New("plain"))
 	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
-	v.FailWith(func(string) error { return context.DeadlineExceeded })
+	n.FailWith(context.DeadlineExceeded)
 	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 503, "not_ready")
 	apitest.MustProblem(t, apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":""}`), 504, "outcome_unknown")
-	v.FailWith(func(string) error { panic("secret hunter2") })
+	n.Intercept(func(*api.Call, func(*api.Call) error) error { panic("secret hunter2") })
 	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
 }
 
 func TestInFlightIsBounded(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxInFlight = 1 })
-	token := v.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, func(c *api.Config) { c.MaxInFlight = 1 })
+	token := n.Token(auth.AllVerbs, "")
 	inside, end, first := make(chan struct{}), make(chan struct{}), make(chan refusal)
 	go func() {
 		r := httptest.NewRequest("POST", "/v1/ns/a/batch", stalledBody{func() { close(inside) }, end})
@@ -96,29 +93,21 @@ func TestInFlightIsBounded(t *testing.T) {
 }
 
 func TestVaultGetsADeadline(t *testing.T) {
-	v := apitest.New()
 	var left time.Duration
-	n := apitest.Serve(t, deadlines{v, &left}, func(c *api.Config) { c.RequestTimeout = time.Minute })
-	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/cluster", v.Token(auth.Observe, ""), ""), 200)
+	n := apitest.Serve(t, func(c *api.Config) { c.RequestTimeout = time.Minute })
+	n.Intercept(func(c *api.Call, handle func(*api.Call) error) error {
+		end, _ := c.Context().Deadline()
+		left = time.Until(end)
+		return handle(c)
+	})
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/cluster", n.Token(auth.Observe, ""), ""), 200)
 	if left <= 50*time.Second || left > time.Minute {
 		t.Errorf("the vault has %v", left)
 	}
 }
 
-type deadlines struct {
-	*apitest.Gateway
-	left *time.Duration
-}
-
-func (d deadlines) Status(ctx context.Context, s *gateway.Session) (dsv.Status, error) {
-	end, _ := ctx.Deadline()
-	*d.left = time.Until(end)
-	return d.Gateway.Status(ctx, s)
-}
-
 func TestOtherMethodsAndPaths(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	r := apitest.Call(t, n, "PATCH", "/v1/ns/a%2Fb/secrets/K", "", "")
 	apitest.MustProblem(t, r, 405, "method_not_allowed")
 	if got := r.Header.Get("Allow"); got != "GET, HEAD, POST, PUT, DELETE" {
@@ -129,10 +118,9 @@ func TestOtherMethodsAndPaths(t *testing.T) {
 }
 
 func TestMetricsNameNoSecrets(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/hidden-ns/secrets/HIDDEN_KEY", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), 201)
-	r := apitest.Call(t, n, "GET", "/metrics", v.Token(auth.Observe, ""), "")
+	n := apitest.Serve(t, nil)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/hidden-ns/secrets/HIDDEN_KEY", n.Token(auth.AllVerbs, ""), `{"text":"x"}`), 201)
+	r := apitest.Call(t, n, "GET", "/metrics", n.Token(auth.Observe, ""), "")
 	apitest.MustStatus(t, r, 200)
 	if !strings.Contains(r.Text, `dsv_http_request_duration_seconds_count{code="201",method="POST",route="/v1/ns/{ns}/secrets/{key}"} 1`) {
 		t.Errorf("no duration in %s", r.Text)
@@ -146,9 +134,8 @@ func TestMetricsNameNoSecrets(t *testing.T) {
 }
 
 func TestReadyz(t *testing.T) {
-	v := apitest.New()
 	good := true
-	n := apitest.Serve(t, v, func(c *api.Config) {
+	n := apitest.Serve(t, func(c *api.Config) {
 		c.Checks = func(string) []api.Check {
 			return []api.Check{{Name: "log", OK: good, Reason: "silent for 3 s"}, {Name: "store", OK: true}}
 		}

@@ -21,7 +21,7 @@ import (
 
 // A connection carries one request at a time, also for a client that would rather have HTTP/2.
 func TestOneRequestAConnection(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	conn, err := tls.Dial("tcp", strings.TrimPrefix(n.URL, "https://"), &tls.Config{RootCAs: n.Roots, NextProtos: []string{"h2", "http/1.1"}})
 	if err != nil {
 		t.Fatal(err)
@@ -36,7 +36,7 @@ func TestOneRequestAConnection(t *testing.T) {
 // no more memory than the first of them.
 func TestUnauthenticatedConnectionsAreBounded(t *testing.T) {
 	long.Slow(t)
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	reused := false
 	user := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}}
 	defer user.CloseIdleConnections()
@@ -84,7 +84,7 @@ func TestUnauthenticatedConnectionsAreBounded(t *testing.T) {
 
 // An unauthenticated client gets no more turns by opening more connections.
 func TestUnauthenticatedClientsGetAThousandRequestsASecond(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	var answers atomic.Int64
 	var wg sync.WaitGroup
 	const conns = 50
@@ -120,7 +120,7 @@ func TestUnauthenticatedClientsShareBytesToo(t *testing.T) {
 			strings.Repeat("1\r\n \r\n", 60_000) + "0\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := apitest.Serve(t, apitest.New(), nil)
+			n := apitest.Serve(t, nil)
 			var answers atomic.Int64
 			var wg sync.WaitGroup
 			const conns = 10

@@ -34,7 +34,7 @@ func unsent(addr string) (all, closed int64) {
 func TestUnreadAnswersTakeLittleMemory(t *testing.T) {
 	long.Slow(t)
 	const conns = 60
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	addr, ask := strings.TrimPrefix(n.URL, "https://"), strings.Repeat("GET /v1/openapi.json HTTP/1.1\r\nHost: a\r\n\r\n", 45)
 	for range conns {
 		raw, err := net.Dial("tcp", addr)

@@ -1,3 +1,5 @@
+// Package apitest serves the API over real TLS in front of a gateway of package core, for tests of what stands above
+// the gateway: the routes, the client and dsvctl.
 package apitest
 
 import (
@@ -19,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/api"
 	v1 "github.com/dsvault/dsv/internal/node/api/v1"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
 
 // Node is a served API.
@@ -28,6 +31,11 @@ type Node struct {
 	Roots  *x509.CertPool
 	Server *api.Server
 	Sealed atomic.Pointer[string] // the reason, nil = not sealed
+
+	Gateway *api.Gateway  // A test may replace a part of it between requests.
+	Cluster *core.Cluster // set by Serve
+
+	interceptor atomic.Pointer[Interceptor]
 }
 
 // Routes returns the table of the native protocol.
@@ -36,37 +44,14 @@ func (*Node) Routes() []api.Route { return v1.Protocol{}.Routes() }
 // MaxInFlight is how many requests a Node serves at a time.
 const MaxInFlight = 1024
 
-// Fake is one value that stands in for all parts of a gateway: a *Gateway, or a type that wraps one.
-type Fake interface {
-	api.Authenticator
-	api.Secrets
-	api.Watcher
-	api.HistoryReader
-	api.MountTable
-	api.Logins
-	api.AccessAdmin
-	api.AuditReader
-	api.Cluster
-}
-
-// Parts returns a gateway whose parts are all v. It serves no end-to-end clients.
-func Parts(v Fake) *api.Gateway {
-	return &api.Gateway{Auth: v, Secrets: v, Watches: v, History: v, Mounts: v, Logins: v, Access: v, Audit: v, Cluster: v}
-}
-
-// Serve is ServeGateway for a fake.
-func Serve(t testing.TB, v Fake, change func(*api.Config)) *Node {
-	t.Helper()
-	return ServeGateway(t, Parts(v), change)
-}
-
 // ServeGateway serves v over TLS on the loopback until the test ends. change, where
 // not nil, may change the configuration.
 func ServeGateway(t testing.TB, v *api.Gateway, change func(*api.Config)) *Node {
 	t.Helper()
-	n := &Node{Roots: x509.NewCertPool()}
+	n := &Node{Roots: x509.NewCertPool(), Gateway: v}
+	n.Intercept(nil)
 	cfg := api.Config{
-		Protocols: []api.Protocol{v1.Protocol{}},
+		Protocols: []api.Protocol{intercepted{node: n}},
 		Checks:    func(string) []api.Check { return nil },
 		Metrics:   func(metrics.Add) {},
 		State: func() (*api.Gateway, string) {

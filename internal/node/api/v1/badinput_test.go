@@ -206,9 +206,8 @@ func badOthers() []bad {
 const maxValue = 256 << 10 // configured here, so that the table stays quick
 
 func TestBadInput(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxValue = maxValue })
-	token := v.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, func(c *api.Config) { c.MaxValue = maxValue })
+	token := n.Token(auth.AllVerbs, "")
 	for _, table := range [][]bad{badNames(), badParameters(), badValues(), badOthers()} {
 		for _, tt := range table {
 			what := fmt.Sprintf("%s %.80s %.80q %.80q", tt.method, tt.path, tt.body, tt.headers)
@@ -229,16 +228,15 @@ func TestBadInput(t *testing.T) {
 			}
 		}
 	}
-	if got := v.Count(""); got != 0 {
-		t.Errorf("%d calls reached the vault", got)
+	if got := n.Writes(); got != 0 {
+		t.Errorf("%d writes reached the log", got)
 	}
 }
 
 // TestGoodAtTheBounds is the other side: what is just allowed is taken.
 func TestGoodAtTheBounds(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxValue = maxValue })
-	token := v.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, func(c *api.Config) { c.MaxValue = maxValue })
+	token := n.Token(auth.AllVerbs, "")
 	ns := strings.TrimSuffix(strings.Repeat(long(64)+"%2F", 8), "%2F")
 	for i, tt := range []struct {
 		body    string

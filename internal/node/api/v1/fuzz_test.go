@@ -2,10 +2,8 @@ package v1_test
 
 import (
 	"bufio"
-	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,30 +12,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/node/api"
-	v1 "github.com/dsvault/dsv/internal/node/api/v1"
-	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/core"
 )
-
-// impatient does not wait for changes. It derives the key of its one token only once: that takes longer than a request.
-type impatient struct {
-	*apitest.Gateway
-	token   dsv.Secret
-	session gateway.Session
-}
-
-func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*gateway.Session, error) {
-	if token.Equal(c.token) {
-		return &c.session, nil
-	}
-	return c.Gateway.Authenticate(ctx, token)
-}
-
-func (impatient) Changes(context.Context, *gateway.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
-	return dsv.Changes{}, nil
-}
 
 // FuzzRequest sends any path, query, headers and body with a token that may do everything. No
 // handler panics, and each refusal is a problem whose status and code are those of the answer.
@@ -66,35 +44,23 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add(s[0], s[1], s[2])
 	}
-	c := apitest.New()
-	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
-	session, err := c.Authenticate(f.Context(), token)
-	if err != nil {
+	n := apitest.Serve(f, func(c *api.Config) {
+		c.MaxValue = 1000
+		c.RequestTimeout = 200 * time.Millisecond // A watch waits so long for a change.
+	})
+	token := n.Token(auth.AllVerbs, "")
+	if _, err := n.Cluster.Nodes[0].Put(core.Path("a", "K"), "one"); err != nil {
 		f.Fatal(err)
 	}
-	var gw *api.Gateway
-	s := api.New(api.Config{State: func() (*api.Gateway, string) { return gw, "" }, Log: slog.New(slog.DiscardHandler),
-		Protocols: []api.Protocol{v1.Protocol{}},
-		Checks:    func(string) []api.Check { return nil },
-		Metrics:   func(metrics.Add) {},
-		MaxValue:  1000, MaxInFlight: 10, RequestTimeout: time.Second})
-	s.Drain() // so a stream of events ends
+	n.Server.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {
-		gw = apitest.Parts(impatient{apitest.New(), token, *session})
-		send := func(line, headers, body string) *httptest.ResponseRecorder {
-			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token.Reveal(), len(body), headers, body)
-			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
-			if err != nil {
-				t.Skip("net/http refuses it")
-			}
-			w := httptest.NewRecorder()
-			s.Handler().ServeHTTP(w, r)
-			return w
+		text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token, len(body), headers, body)
+		r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
+		if err != nil {
+			t.Skip("net/http refuses it")
 		}
-		if w := send("POST "+secret, asJSON, `{"text":"one"}`); w.Code != http.StatusCreated {
-			t.Fatalf("%d %s", w.Code, w.Body)
-		}
-		w := send(line, headers, body)
+		w := httptest.NewRecorder()
+		n.Server.Handler().ServeHTTP(w, r)
 		if w.Code == http.StatusInternalServerError {
 			t.Fatal(w.Body)
 		}

@@ -4,15 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
-	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// playMetadata holds the answers of the routes that need a real log against the document, and notes them in got.
+// playMetadata holds the answers of the routes for metadata, limits, imports and mounts against the document, and notes them in got.
 func playMetadata(t *testing.T, d doc, got map[string]bool) {
-	c := core.New(t, core.Options{})
-	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), nil)
+	n := apitest.Serve(t, nil)
 	const (
 		secret = secretPattern
 		list   = "/v1/ns/{ns}/secrets"
@@ -85,7 +82,7 @@ func playMetadata(t *testing.T, d doc, got map[string]bool) {
 		{"GET", "/v1/cluster/mounts", "", 200, `"mounts":[]`},
 	} {
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K").Replace(s.target)
-		r := apitest.Call(t, n, s.method, url, string(c.Token.Reveal()), s.body)
+		r := apitest.Call(t, n, s.method, url, string(n.Cluster.Token.Reveal()), s.body)
 		if r.StatusCode != s.status || !strings.Contains(r.Text, s.has) {
 			t.Errorf("%v: %d %s", s, r.StatusCode, r.Text)
 		}

@@ -10,7 +10,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/tests/kit/apitest"
+	"github.com/dsvault/dsv/tests/kit/core"
+	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
 // fetchDoc reads the document the way a user does.
@@ -35,7 +40,7 @@ func (d doc) operations(f func(method, path string, op map[string]any)) {
 }
 
 func TestDocumentAndRoutesAreTheSame(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	d := fetchDoc(t, n)
 	var inDoc, inTable, ids []string
 	d.operations(func(method, path string, op map[string]any) {
@@ -89,7 +94,7 @@ func (d doc) contents(holder map[string]any, f func(mediaType string, schema any
 }
 
 func TestEveryExampleFitsItsSchema(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	d := fetchDoc(t, n)
 	seen := 0
 	hold := func(what string, holder map[string]any) {
@@ -125,12 +130,11 @@ func TestEveryExampleFitsItsSchema(t *testing.T) {
 // TestDocumentedRequestsAreTaken sends every example of a body, and asks for
 // every documented query parameter.
 func TestDocumentedRequestsAreTaken(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	d := fetchDoc(t, n)
-	token := v.Token(auth.AllVerbs, "")
+	token := n.Token(auth.AllVerbs, "")
 	d.operations(func(method, path string, op map[string]any) {
-		url := strings.NewReplacer("{ns}", "a", "{key}", "K", "{id}", dsv.TxIDOf(1, 0, "n1", nil).String()).Replace(path)
+		url := strings.NewReplacer("{ns}", "a", "{key}", "K", "{id}", dsv.TxIDOf(0, 0, "n1", nil).String()).Replace(path)
 		if body, ok := op["requestBody"].(map[string]any); ok {
 			d.contents(body, func(mt string, _ any, examples []any) {
 				for _, e := range examples {
@@ -210,12 +214,17 @@ const (
 // TestAnswersFitTheDocument runs a play that gets every 2xx answer and most
 // refusals, and holds each against the document.
 func TestAnswersFitTheDocument(t *testing.T) {
-	v := apitest.New()
-	v.SetStatus(fullStatus())
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	d := fetchDoc(t, n)
-	token := v.Token(auth.AllVerbs, "")
+	token := n.Token(auth.AllVerbs, "")
 	got := map[string]bool{}
+	jwt := trustIssuer(n)
+	roleID, secretID, _ := strings.Cut(strings.TrimPrefix(token, "dsv."), ".")
+	child, err := apitest.NewClient(t, token, n).CreateChildToken(t.Context(), time.Hour)
+	n.Cluster.Must(err)
+	ofChild := `{"token":"` + string(child.Token.Reveal()) + `"}`
+	written, err := n.Cluster.Nodes[0].Put(core.Path("other", "K"), "x")
+	n.Cluster.Must(err)
 	for _, s := range []struct {
 		method, pattern, suffix, body string
 		status                        int
@@ -253,8 +262,8 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", secretPattern, "?version=1", "", 410, nil},
 		{"PUT", secretPattern, "", `x`, 415, []string{"Content-Type: text/plain"}},
 		{"GET", "/v1/operations/{id}", "", "", 200, nil},
-		{"POST", "/v1/keys/rotate", "", "", 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
-		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
+		{"POST", "/v1/keys/rotate", "", "", 403, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
+		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 403, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
 		{"GET", "/v1/policy", "", "", 200, nil},
 		{"GET", "/v1/whoami", "", "", 200, nil},
@@ -265,13 +274,11 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/tokens", "", "", 200, nil},
 		{"GET", "/v1/tokens", "?where=name=a&where=verb=read&limit=201", "", 400, nil},
 		{"POST", "/v1/store/verify", "", "", 200, nil},
-		{"POST", "/v1/store/verify", "?reload=7", "", 200, nil},
+		{"POST", "/v1/store/verify", "?reload=1", "", 200, nil},
 		{"POST", "/v1/store/verify", "?reload=x", "", 400, nil},
-		{"POST", "/v1/tokens", "", `{"name":"ci"}`, 405, nil},
-		{"DELETE", "/v1/tokens/{id}", "", "", 405, nil},
 		{"GET", "/v1/ns", "?below=team-a", "", 200, nil},
 		{"GET", "/v1/ns/watch", "?below=team-a", "", 200, nil},
-		{"GET", "/v1/ns/{ns}/watch", "?from=3:0", "", 200, []string{"Accept: application/json"}},
+		{"GET", "/v1/ns/{ns}/watch", "?from=0:0", "", 200, []string{"Accept: application/json"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(A)\nK=secret(K)","values":{"A":{"text":"a"}}}`, 200, nil},
 		{"POST", "/v1/ns/{ns}/env", "?answer=values", "K=secret(K)", 200, []string{"Content-Type: application/octet-stream"}},
 		{"POST", "/v1/ns/{ns}/env", "?dry_run=true", `{"text":"A=secret(NONE)"}`, 200, nil},
@@ -279,17 +286,17 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"POST", "/v1/ns/{ns}/env", "", strings.Repeat("A\n", 50_001), 413, []string{"Content-Type: application/octet-stream"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc('b')"}`, 409, nil},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(NEW)"}`, 422, nil},
-		{"POST", "/v1/login", "", `{"issuer":"github","binding":"deploy","jwt":"` + apitest.Credential + `"}`, 200, nil},
+		{"POST", "/v1/login", "", `{"issuer":"ci","binding":"deploy","jwt":"` + jwt + `"}`, 200, nil},
 		{"POST", "/v1/login", "", `{"jwt":"another"}`, 403, nil},
 		{"POST", "/v1/login", "", `{}`, 400, nil},
 		{"GET", "/v1/login/mode", "?iss=a&aud=b", "", 200, nil},
-		{"POST", "/v1/login/approle", "", `{"role_id":"0123456789abcdef","secret_id":"` + apitest.Credential + `"}`, 200, nil},
+		{"POST", "/v1/login/approle", "", `{"role_id":"` + roleID + `","secret_id":"` + secretID + `"}`, 200, nil},
 		{"POST", "/v1/token/children", "", `{"ttl_seconds":9007199254740991}`, 200, nil},
 		{"POST", "/v1/token/children", "", `{"verbs":[]}`, 400, nil},
-		{"POST", "/v1/token/children/lookup", "", `{"accessor":"5f0c1d9e2b7a4c6e8d3f1a0b"}`, 200, nil},
+		{"POST", "/v1/token/children/lookup", "", ofChild, 200, nil},
 		{"POST", "/v1/token/children/lookup", "", `{"token":"dsv.p.AAAA"}`, 404, nil},
-		{"POST", "/v1/token/children/revoke", "", `{"accessor":"5f0c1d9e2b7a4c6e8d3f1a0b"}`, 204, nil},
-		{"POST", "/v1/token/revoke", "", "", 204, nil},
+		{"POST", "/v1/token/children/revoke", "", ofChild, 204, nil},
+		{"POST", "/v1/token/revoke", "", "", 400, nil},
 		{"GET", "/v1/audit/events", "?namespace=a&key=K&outcome=failed", "", 200, nil},
 		{"GET", "/v1/audit/events", "?key=K", "", 400, nil},
 		{"GET", "/v1/audit/events", "?operation=reed", "", 400, nil},
@@ -314,8 +321,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"HEAD", "/metrics", "", "", 200, nil},
 		{"GET", "/v1/openapi.json", "", "", 200, nil},
 	} {
-		id := dsv.TxIDOf(1, 0, "n1", nil).String()
-		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K", "{id}", id).Replace(s.pattern) + s.suffix
+		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K", "{id}", written.Operation).Replace(s.pattern) + s.suffix
 		r := apitest.Call(t, n, s.method, url, token, s.body, s.headers...)
 		apitest.MustStatus(t, r, s.status)
 		checkReply(t, d, s.pattern, r)
@@ -335,13 +341,31 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{Kind: dsv.KindUnprocessable, Code: dsv.CodeIdempotencyReuse, Detail: "x", Faults: []dsv.Fault{{Line: 1, Name: "A", Code: "exists", Detail: "y"}}},
 		{Kind: dsv.KindInternal},
 	} {
-		v.FailWith(func(string) error { return e })
+		n.FailWith(e)
 		checkReply(t, d, secretPattern, apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":"x"}`))
 	}
+	n.Intercept(func(c *api.Call, _ func(*api.Call) error) error { return apitest.Answer(c, fullStatus()) })
+	checkReply(t, d, "/v1/cluster", apitest.Call(t, n, "GET", "/v1/cluster", token, ""))
+}
+
+// trustIssuer sets up the binding ci/deploy, and returns a JWT that logs in with it.
+func trustIssuer(n *apitest.Node) string {
+	const url = "https://ci.invalid"
+	key := issuer.NewKey("ES256")
+	role := n.Cluster.PutRole(dsv.PolicyItem{Name: "deploy"}, core.Rules("a=read"))
+	for _, s := range []*auth.Setting{
+		crypt.Must(auth.IssuerSetting(dsv.Issuer{Name: "ci", Kind: dsv.IssuerJWT, Issuer: url, Keys: issuer.JWKS(key)})),
+		crypt.Must(auth.BindingSetting(dsv.Binding{
+			Name: "deploy", Issuer: "ci", Role: role.Name, Audiences: []string{"dsv"}, Claims: map[string][]string{"sub": {"job"}},
+		})),
+	} {
+		n.Cluster.Nodes[0].Applied(commitlog.Control, n.Cluster.Append(commitlog.Control, n.Cluster.Signed(s)))
+	}
+	return key.Sign(issuer.Claims{"iss": url, "sub": "job", "aud": "dsv"})
 }
 
 func fullStatus() dsv.Status {
-	at := dsv.Time{Time: apitest.Epoch}
+	at := dsv.Time{Time: time.Now()}
 	return dsv.Status{
 		Cluster: "c1", Node: "n1", Software: "0.1", State: "degraded", Why: []string{"n2 is down"}, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members:    []dsv.MemberStatus{{Node: "n1", Addr: "h:1", State: "alive", Lag: -1, RTT: 1.5, LastSeen: at, Shards: 7, Holes: -1, MustRun: []string{}}, {Node: "n2", State: "dead", MustRun: []string{"n1 does not answer"}}},

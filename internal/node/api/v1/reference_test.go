@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write docs/reference/api.md")
 // TestReference holds docs/reference/api.md to the OpenAPI document, from which it is made.
 func TestReference(t *testing.T) {
 	const file = "../../../../docs/reference/api.md"
-	want := fetchDoc(t, apitest.Serve(t, apitest.New(), nil)).markdown()
+	want := fetchDoc(t, apitest.Serve(t, nil)).markdown()
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -159,7 +159,7 @@ func fieldsOf(schema map[string]any, prefix string) (fields []field) {
 }
 
 func TestEveryBodyIsDescribed(t *testing.T) {
-	d := fetchDoc(t, apitest.Serve(t, apitest.New(), nil))
+	d := fetchDoc(t, apitest.Serve(t, nil))
 	d.operations(func(method, route string, op map[string]any) {
 		d.contents(object(op["requestBody"]), func(_ string, schema any, _ []any) {
 			if d.deref(schema)["description"] == nil {

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
@@ -16,8 +17,16 @@ import (
 func TestRightsOfEachRoute(t *testing.T) {
 	const secrets = "/v1/ns/NS/secrets"
 	const value = `{"text":"new"}`
-	operation := dsv.TxIDOf(1, 0, "n1", nil).String()
-	for _, tt := range []struct {
+	operation := dsv.TxIDOf(0, time.Now().UnixMicro(), "n1", nil).String()
+	n := apitest.Serve(t, nil)
+	owner := n.Token(auth.AllVerbs, "")
+	tokens := map[auth.Verb]string{}
+	for verb := auth.Create; verb <= auth.Observe; verb <<= 1 {
+		for _, verbs := range []auth.Verb{verb, auth.AllVerbs &^ verb} {
+			tokens[verbs] = n.Token(verbs, "own")
+		}
+	}
+	for row, tt := range []struct {
 		request, body string
 		needs         auth.Verb // all of them
 		anyNamespace  bool
@@ -33,8 +42,8 @@ func TestRightsOfEachRoute(t *testing.T) {
 		{"GET /v1/ns/watch?below=NS", "", auth.Watch, false, 200},
 		{"GET /v1/ns/NS/watch", "", auth.Watch, false, 200},
 		{"GET " + secrets, "", auth.List, false, 200},
-		{"GET /v1/ns/NS/history", "", auth.History, false, 200}, // The real gateway also asks for list: see tests/security/rights.
-		{"GET /v1/ns/NS/rollback?at=1h", "", auth.History, false, 200},
+		{"GET /v1/ns/NS/history", "", auth.History | auth.List, false, 200},
+		{"GET /v1/ns/NS/rollback?at=1h", "", auth.History | auth.List, false, 200},
 		{"POST " + secrets + "/NEW", value, auth.Create, false, 201},
 		{"PUT " + secrets + "/LIVE", value, auth.Update, false, 200},
 		{"PUT " + secrets + "/LIVE?upsert=true", value, auth.Create | auth.Update, false, 200},
@@ -52,9 +61,6 @@ func TestRightsOfEachRoute(t *testing.T) {
 		{"POST /v1/ns/NS/env", `{"text":"A=secret(LIVE)"}`, auth.Read, false, 200},
 		{"POST /v1/ns/NS/env", `{"text":"NEW=enc('x')"}`, auth.Create, false, 200},
 	} {
-		v := apitest.New()
-		handler := apitest.Serve(t, v, nil).Server.Handler()
-		owner := v.Token(auth.AllVerbs, "")
 		status := func(token, ns, request, body string) int {
 			method, path, _ := strings.Cut(strings.Replace(request, "NS", ns, 1), " ")
 			r := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -62,24 +68,21 @@ func TestRightsOfEachRoute(t *testing.T) {
 			r.Header.Set("Content-Type", "application/json")
 			r.Header.Set("Accept", "application/json")
 			w := httptest.NewRecorder()
-			handler.ServeHTTP(w, r)
+			n.Server.Handler().ServeHTTP(w, r)
 			return w.Code
 		}
-		for verb := auth.Create; verb <= auth.Observe; verb <<= 1 {
-			for _, verbs := range []auth.Verb{verb, auth.AllVerbs &^ verb} {
-				own, other := fmt.Sprint("own", uint16(verbs)), fmt.Sprint("other", uint16(verbs))
-				token := v.Token(verbs, own)
-				for _, ns := range []string{own, other} {
-					if got := status(owner, ns, "POST "+secrets+"/LIVE", `{"text":"old"}`); got != 201 {
-						t.Fatalf("creating a secret: %d", got)
-					}
-					want := 403
-					if verbs&tt.needs == tt.needs && (ns == own || tt.anyNamespace) {
-						want = tt.status
-					}
-					if got := status(token, ns, tt.request, tt.body); got != want {
-						t.Errorf("%s %s in %s with %v: %d, want %d", tt.request, tt.body, ns, verbs, got, want)
-					}
+		for verbs, token := range tokens {
+			own, other := fmt.Sprintf("own%%2F%d-%d", row, verbs), fmt.Sprintf("other%%2F%d-%d", row, verbs)
+			for _, ns := range []string{own, other} {
+				if got := status(owner, ns, "POST "+secrets+"/LIVE", `{"text":"old"}`); got != 201 {
+					t.Fatalf("creating a secret: %d", got)
+				}
+				want := 403
+				if verbs&tt.needs == tt.needs && (ns == own || tt.anyNamespace) {
+					want = tt.status
+				}
+				if got := status(token, ns, tt.request, tt.body); got != want {
+					t.Errorf("%s %s in %s with %v: %d, want %d", tt.request, tt.body, ns, verbs, got, want)
 				}
 			}
 		}

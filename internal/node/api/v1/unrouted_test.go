@@ -16,7 +16,7 @@ import (
 )
 
 func TestEveryDecodedPathHasItsOwnCode(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	for _, route := range n.Routes() {
 		if !strings.Contains(route.Pattern, "{ns}") {
 			continue
@@ -34,15 +34,14 @@ func TestEveryDecodedPathHasItsOwnCode(t *testing.T) {
 
 // Clients tell by this code that a node is too old for a route.
 func TestUnknownRoutesStayNotFound(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), nil)
+	n := apitest.Serve(t, nil)
 	for _, path := range []string{"a/later", "a%2Fb/later", "a/secrets/K/later", "a%2fb/secrets/K/history", "a/secrets/"} {
 		apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/"+path, "", ""), 404, dsv.CodeNotFound)
 	}
 }
 
 func TestClientTakesNoDecodedPathForAnAbsentSecret(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
+	n := apitest.Serve(t, nil)
 	node, err := url.Parse(n.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +56,7 @@ func TestClientTakesNoDecodedPathForAnAbsentSecret(t *testing.T) {
 	defer proxy.Close()
 	roots := x509.NewCertPool()
 	roots.AddCert(proxy.Certificate())
-	c := apitest.NewClient(t, v.Token(auth.AllVerbs, ""), &apitest.Node{URL: proxy.URL, Roots: roots})
+	c := apitest.NewClient(t, n.Token(auth.AllVerbs, ""), &apitest.Node{URL: proxy.URL, Roots: roots})
 
 	for _, ns := range []string{"a/b", "a/secrets"} { // Decoded, the list of the second is the path of the secret a:secrets.
 		p := apitest.MustPath(t, ns, "K")

@@ -15,9 +15,8 @@ import (
 
 // Events come as they happen, a stream can go on from an id, and it ends when its token is revoked.
 func TestEvents(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	token, watcher := v.Token(auth.AllVerbs, ""), v.Token(auth.Watch, "a")
+	n := apitest.Serve(t, nil)
+	token, watcher := n.Token(auth.AllVerbs, ""), n.Token(auth.Watch, "a")
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	watch := func(id string) func(prefix string) string {
@@ -47,12 +46,7 @@ func TestEvents(t *testing.T) {
 			t.Errorf("the event is %s", got)
 		}
 	}
-	admin, _ := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
-	s := auth.Revocation(strings.Split(watcher, ".")[1])
-	admin.Sign("", s)
-	if _, err := v.PutSetting(ctx, auth.ToAPISetting(s)); err != nil {
-		t.Fatal(err)
-	}
+	n.Revoke(watcher)
 	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K2", token, `{"text":"x"}`), 201)
 	if got := next("data: "); got != "" || ctx.Err() != nil {
 		t.Errorf("after the revocation: %s, %v", got, ctx.Err())
@@ -61,9 +55,8 @@ func TestEvents(t *testing.T) {
 
 func TestAcceptChoosesTheFormOfAWatch(t *testing.T) {
 	const poll, stream = "application/json", "text/event-stream"
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	token := v.Token(auth.Watch, "a")
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.Watch, "a")
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}, DisableKeepAlives: true}
 	for accept, want := range map[string]string{
 		"application/json":                          poll,

@@ -9,13 +9,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
 // valueRecorder keeps the values that it is given, not copies of them.
 type valueRecorder struct {
-	*apitest.Gateway
+	api.Secrets
 	mu    sync.Mutex
 	given []dsv.Secret
 }
@@ -28,22 +29,23 @@ func (w *valueRecorder) note(s dsv.Secret) {
 
 func (w *valueRecorder) Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m gateway.Meta) (dsv.Written, error) {
 	w.note(op.Value)
-	return w.Gateway.Write(ctx, s, ns, op, m)
+	return w.Secrets.Write(ctx, s, ns, op, m)
 }
 
 func (w *valueRecorder) Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m gateway.Meta) (dsv.BatchResult, error) {
 	for _, op := range ops {
 		w.note(op.Value)
 	}
-	return w.Gateway.Batch(ctx, s, ns, ops, m)
+	return w.Secrets.Batch(ctx, s, ns, ops, m)
 }
 
 // A value that was written is not left in the node's memory, whatever became of
 // the write.
 func TestWrittenValuesAreWiped(t *testing.T) {
-	w := &valueRecorder{Gateway: apitest.New()}
-	n := apitest.Serve(t, w, nil)
-	token := w.Token(auth.AllVerbs, "")
+	n := apitest.Serve(t, nil)
+	w := &valueRecorder{Secrets: n.Gateway.Secrets}
+	n.Gateway.Secrets = w
+	token := n.Token(auth.AllVerbs, "")
 	const secrets, raw = "/v1/ns/app/secrets/", "Content-Type: application/octet-stream"
 	for _, x := range []struct {
 		method, path, body, header string

@@ -334,7 +334,7 @@ func testChildTokens(t *testing.T, u user) {
 }
 
 func TestASealedNode(t *testing.T) {
-	n := apitest.Serve(t, apitest.New(), func(c *api.Config) {
+	n := apitest.Serve(t, func(c *api.Config) {
 		c.Protocols = append(c.Protocols, vault.New(func() vault.Cluster { return vault.Cluster{} }))
 	})
 	n.Sealed.Store(new("no keeper answers"))
