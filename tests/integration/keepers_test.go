@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -229,4 +230,14 @@ func testLostShares(t *testing.T, w *world, p dsv.Path) {
 	w.awaitConnected(t)
 	w.keepersFull(t)
 	w.allAnswer(t, p, 2, "v2")
+}
+
+func (w *world) wipe(t *testing.T, i int) {
+	t.Helper()
+	if err := w.Node(i).Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(w.DataDir(i)); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -45,6 +45,11 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 			if serves := err == nil; serves != (up >= 4) {
 				t.Errorf("%s says %s, and a write gives %v", nodeNo(i), s.State, err)
 			}
+			if up < 4 {
+				if _, err := w.at[i].Delete(t.Context(), p, nil); dsv.KindOf(err) != dsv.KindUnavailable {
+					t.Errorf("%s says %s, and a delete gives %v", nodeNo(i), s.State, err)
+				}
+			}
 			w.readyFor(t, i, up >= 3, up >= 4)
 		}
 	}

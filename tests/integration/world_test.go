@@ -20,7 +20,6 @@ import (
 
 var (
 	opsFlag   = flag.Int("ops", long.Choose(1_000, 10_000), "operations of TestLinearizable, by 32 clients in all")
-	readsFlag = flag.Int("reads", 20_000, "reads of TestHealthyReadsRepairNothing, of each cluster")
 	pairsFlag = flag.Int("pairs", long.Choose(1, 3), "pairs of nodes that TestKillAnyTwoNodesDuringWrites kills; 10 are all there are")
 )
 
@@ -31,7 +30,6 @@ type world struct {
 	*cluster.Cluster
 	at    []*client.Client // at[i] speaks to node i alone and tries nothing twice
 	seeds []dsv.Path       // secrets written at the start, each with the value of seedValue
-	since time.Time        // when the last of them was written
 }
 
 // house is what all tests share: two clusters, each started when a test first
@@ -280,8 +278,7 @@ func secret(s string) dsv.Secret { return dsv.SecretOf([]byte(s)) }
 
 func text(f dsv.Found) string { return string(f.Value.Reveal()) }
 
-// seeds are old enough, whenever a test looks at them, that a shard that is
-// absent counts as missing, and not as a late arrival.
+// seeds is how many secrets a shared cluster begins with.
 const seeds = 20
 
 func seedValue(p dsv.Path) string { return "the value of " + p.String() }
@@ -311,20 +308,6 @@ func (w *world) seed(t *testing.T) {
 			return
 		}
 		w.seeds = append(w.seeds, p)
-	}
-	w.since = time.Now()
-}
-
-// aged waits until the seeds are older than the time in which a shard may be
-// late (2 s).
-func (w *world) aged(t *testing.T) {
-	t.Helper()
-	timer := time.NewTimer(time.Until(w.since.Add(3 * time.Second)))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.Context().Done():
-		t.Fatal(t.Context().Err())
 	}
 }
 

@@ -106,7 +106,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 	for _, rt := range n.Routes() {
 		name := rt.Method + " " + rt.Pattern
 		if rt.Guard == api.Signed {
-			continue // no token opens these: see tests/integration/original_closed_test.go
+			continue // no token opens these: see TestBadInput in v1
 		}
 		if rt.Guard == api.Public {
 			if got := send(h, rt, rt.Pattern, "", nil); got.status/100 != 2 || got.read {

@@ -3,9 +3,12 @@ package v1_test
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
-// bad is one request that must be refused before the vault is asked.
+// bad is one request that must be refused.
 type bad struct {
 	method, path, body string
 	headers            []string
@@ -198,8 +201,46 @@ func badOthers() []bad {
 		b(`{"op":"destroy","key":"A","versions":[2,1]}`, "versions", 1), b(`{"op":"delete","key":"A","all":true}`, "all", 1), b(`{"op":"create","key":"A","text":"x","secret":"y"}`, "secret", 1),
 		b(`{"op":"create","key":"A","key":"A","text":"x"}`, "key", 1), b(`{"op":"put","key":"A","value":"!"}`, "value", 1), b(`{"op":"put","key":"A","text":"x","if_version":-1}`, "if_version", 1),
 		set(`{"type":1}`, "type"), set(`{"id":1}`, "id"), set(`{"revision":0}`, "revision"), set(`{"revision":"1"}`, "revision"), set(`{"value":"!"}`, "value"),
+		set(`{"type":"policy","id":"0123456789abcdef","revision":1,"value":"eA==","author":"0123456789abcdef","signature":""}`, "setting"),
+		{"POST", "/v1/settings", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":""}`, nil, 403, dsv.CodeAdministration, "", 0},
+		{"GET", "/v1/operations/" + dsv.TxIDOf(60000, 1, "n1", nil).String(), "", nil, 400, dsv.CodeInvalid, "operation", 0},
 		set(`{"author":1}`, "author"), set(`{"signature":"!"}`, "signature"), set(`{"x":1}`, "x"),
 		{"POST", "/v1/settings", `{}`, []string{"Content-Type: text/plain"}, 415, dsv.CodeUnsupportedMedia, "", 0},
+	}
+}
+
+// badForState are requests that are right in form and refused for what is there: KEY has version
+// 1 destroyed and version 2 live, GONE is deleted, DESTROYED has nothing left,
+// and the idempotency key "used" belongs to another request.
+func badForState() []bad {
+	at := func(key string) string { return "/v1/ns/a/secrets/" + key }
+	r := func(status int, code dsv.Code, method, path, body string, headers ...string) bad {
+		return bad{method, path, body, headers, status, code, "", 0}
+	}
+	return []bad{
+		r(409, dsv.CodeExists, "POST", at("KEY"), `{"text":"x"}`),
+		r(409, dsv.CodeExists, "POST", at("KEY")+"/undelete", ""),
+		r(404, dsv.CodeNotFound, "PUT", at("NEVER"), `{"text":"x"}`),
+		r(404, dsv.CodeNotFound, "PUT", at("GONE"), `{"text":"x"}`),
+		r(404, dsv.CodeNotFound, "GET", at("NEVER"), ""),
+		r(404, dsv.CodeNotFound, "GET", at("GONE"), ""),
+		r(404, dsv.CodeNotFound, "HEAD", at("GONE"), ""),
+		r(404, dsv.CodeNotFound, "GET", at("KEY")+"?version=3", ""),
+		r(404, dsv.CodeNotFound, "GET", at("KEY")+"?at=2001-01-01T00:00:00Z", ""),
+		r(404, dsv.CodeNotFound, "GET", at("NEVER")+"/versions", ""),
+		r(404, dsv.CodeNotFound, "DELETE", at("GONE"), ""),
+		r(404, dsv.CodeNotFound, "POST", at("NEVER")+"/undelete", ""),
+		r(404, dsv.CodeNotFound, "POST", at("NEVER")+"/destroy", `{"all":true}`),
+		r(410, dsv.CodeDestroyed, "GET", at("KEY")+"?version=1", ""),
+		r(410, dsv.CodeDestroyed, "POST", at("DESTROYED")+"/undelete", ""),
+		r(412, dsv.CodeVersionMismatch, "PUT", at("KEY"), `{"text":"x"}`, `If-Match: "1"`),
+		r(412, dsv.CodeVersionMismatch, "PUT", at("KEY"), `{"text":"x","if_version":7}`),
+		r(412, dsv.CodeVersionMismatch, "DELETE", at("KEY"), "", `If-Match: "3"`),
+		r(409, dsv.CodeExists, "PUT", at("KEY")+"", `{"text":"x"}`, "If-None-Match: *"),
+		{"PUT", at("KEY"), `{"text":"another"}`, []string{"Idempotency-Key: used"}, 422, dsv.CodeIdempotencyReuse, "Idempotency-Key", 0},
+		{"POST", "/v1/ns/a/batch", `{"operations":[{"op":"put","key":"KEY","text":"x"},{"op":"create","key":"NEW","text":"x"},{"op":"update","key":"NEVER","text":"x"}]}`, nil, 404, dsv.CodeNotFound, "", 3},
+		{"POST", "/v1/ns/a/batch", `{"operations":[{"op":"put","key":"KEY","text":"x"},{"op":"create","key":"KEY2","text":"x","if_version":5}]}`, nil, 412, dsv.CodeVersionMismatch, "", 2},
+		{"POST", "/v1/ns/a/batch", `{"operations":[{"op":"get","key":"KEY"},{"op":"get","key":"GONE"}]}`, nil, 404, dsv.CodeNotFound, "", 2},
 	}
 }
 
@@ -208,28 +249,54 @@ const maxValue = 256 << 10 // configured here, so that the table stays quick
 func TestBadInput(t *testing.T) {
 	n := apitest.Serve(t, func(c *api.Config) { c.MaxValue = maxValue })
 	token := n.Token(auth.AllVerbs, "")
-	for _, table := range [][]bad{badNames(), badParameters(), badValues(), badOthers()} {
-		for _, tt := range table {
-			what := fmt.Sprintf("%s %.80s %.80q %.80q", tt.method, tt.path, tt.body, tt.headers)
-			r := apitest.Call(t, n, tt.method, tt.path, token, tt.body, tt.headers...)
-			if tt.method == "HEAD" {
-				if r.StatusCode != tt.status || r.Header.Get("DSV-Code") != string(tt.code) {
-					t.Errorf("%s: %d %s", what, r.StatusCode, r.Header.Get("DSV-Code"))
-				}
-				continue
-			}
-			if r.StatusCode != tt.status {
-				t.Errorf("%s: %d %.200s, want %d", what, r.StatusCode, r.Text, tt.status)
-				continue
-			}
-			p := apitest.MustProblem(t, r, tt.status, tt.code)
-			if p.Field != tt.field || p.Index != tt.index || p.Detail == "" {
-				t.Errorf("%s: field %q index %d, want %q %d: %s", what, p.Field, p.Index, tt.field, tt.index, p.Detail)
-			}
-		}
-	}
+	wantRefused(t, n, token, slices.Concat(badNames(), badParameters(), badValues(), badOthers()))
 	if got := n.Writes(); got != 0 {
 		t.Errorf("%d writes reached the log", got)
+	}
+}
+
+func TestRefusalsForWhatIsStored(t *testing.T) {
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.AllVerbs, "")
+	const at = "/v1/ns/a/secrets/"
+	for _, key := range []string{"KEY", "GONE", "DESTROYED"} {
+		apitest.MustStatus(t, apitest.Call(t, n, "POST", at+key, token, `{"text":"v1"}`), 201)
+	}
+	apitest.MustStatus(t, apitest.Call(t, n, "PUT", at+"KEY", token, `{"text":"v2"}`, "Idempotency-Key: used"), 200)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", at+"KEY/destroy", token, `{"versions":[1]}`), 204)
+	apitest.MustStatus(t, apitest.Call(t, n, "DELETE", at+"GONE", token, ""), 204)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", at+"DESTROYED/destroy", token, `{"all":true}`), 204)
+
+	const history = "/v1/ns/a/history"
+	entries := func() (h struct{ Entries []any }) {
+		n.Cluster.Must(json.Unmarshal([]byte(apitest.Call(t, n, "GET", history, token, "").Text), &h))
+		return h
+	}
+	before := entries()
+	wantRefused(t, n, token, badForState())
+	if after := entries(); len(before.Entries) == 0 || !reflect.DeepEqual(before, after) {
+		t.Errorf("the history was %v, and is %v", before, after)
+	}
+}
+
+func wantRefused(t *testing.T, n *apitest.Node, token string, table []bad) {
+	for _, tt := range table {
+		what := fmt.Sprintf("%s %.80s %.80q %.80q", tt.method, tt.path, tt.body, tt.headers)
+		r := apitest.Call(t, n, tt.method, tt.path, token, tt.body, tt.headers...)
+		if tt.method == "HEAD" {
+			if r.StatusCode != tt.status || r.Header.Get("DSV-Code") != string(tt.code) {
+				t.Errorf("%s: %d %s", what, r.StatusCode, r.Header.Get("DSV-Code"))
+			}
+			continue
+		}
+		if r.StatusCode != tt.status {
+			t.Errorf("%s: %d %.200s, want %d", what, r.StatusCode, r.Text, tt.status)
+			continue
+		}
+		p := apitest.MustProblem(t, r, tt.status, tt.code)
+		if p.Field != tt.field || p.Index != tt.index || p.Detail == "" {
+			t.Errorf("%s: field %q index %d, want %q %d: %s", what, p.Field, p.Index, tt.field, tt.index, p.Detail)
+		}
 	}
 }
 

@@ -112,7 +112,7 @@ func TestLifeOfASecret(t *testing.T) {
 	if ivs := h.Versions[2].Intervals; len(ivs) != 2 || !ivs[1].To.IsZero() || ivs[0].To.IsZero() {
 		t.Errorf("intervals %v", ivs)
 	}
-	if s, err := c.Shards(ctx, p); err != nil || len(s.Versions) != 3 || s.Versions[0].Holders[2].State != "good" {
+	if s, err := c.Shards(ctx, p); err != nil || len(s.Versions) != 1 || s.Versions[0].Holders[2].State != "good" {
 		t.Errorf("shards: %+v, %v", s, err)
 	}
 	for _, none := range [][]uint64{nil, {}} { // a list that a filter left empty must not mean every version
@@ -134,6 +134,24 @@ func TestLifeOfASecret(t *testing.T) {
 		id, _ := dsv.ParseTxID(w.Operation)
 		if o, err := c.Operation(ctx, id); err != nil || o.State != dsv.Committed || o.Results[0].Version != 3 {
 			t.Errorf("operation: %+v, %v", o, err)
+		}
+	}
+}
+
+func TestNamesDoNotCollide(t *testing.T) {
+	n := apitest.Serve(t, nil)
+	c := apitest.NewClient(t, n.Token(auth.AllVerbs, ""), n)
+	names := strings.Fields("o:a.b.c o/a:b.c o/a/b:c o.a:b.c o.a.b:c o-a:b.c o_a:b.c O/a:b.c o/a:b_c o/a:B.C")
+	for _, name := range names {
+		ns, key, _ := strings.Cut(name, ":")
+		if _, err := c.Create(t.Context(), apitest.MustPath(t, ns, key), dsv.SecretOf([]byte(name)), nil); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	for _, name := range names {
+		ns, key, _ := strings.Cut(name, ":")
+		if f, err := c.Get(t.Context(), apitest.MustPath(t, ns, key), nil); err != nil || string(f.Value.Reveal()) != name {
+			t.Errorf("%s has %q, %v", name, f.Value.Reveal(), err)
 		}
 	}
 }

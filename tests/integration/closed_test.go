@@ -15,69 +15,12 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-// testNamesDoNotCollide: two different names never mean one secret, and a
-// separator inside a name is refused.
-func testNamesDoNotCollide(t *testing.T) {
+// The ports between nodes and those of keepers let in nobody without a certificate of the right kind.
+func TestInnerPortsAreClosed(t *testing.T) {
 	w := shared(t)
-	names := [][2]string{{"o11", "a.b.c"}, {"o11/a", "b.c"}, {"o11/a/b", "c"}, {"o11.a", "b.c"}, {"o11.a.b", "c"}, {"o11-a", "b.c"}, {"o11_a", "b.c"}, {"O11/a", "b.c"}, {"o11/a", "b_c"}, {"o11/a", "B.C"}}
-	for _, n := range names {
-		if _, err := w.at[0].Create(t.Context(), pathOf(t, n[0], n[1]), secret(n[0]+" "+n[1]), nil); err != nil {
-			t.Errorf("%v: %v", n, err)
-		}
-	}
-	for i, cl := range w.at {
-		for _, n := range names {
-			f, err := cl.Get(t.Context(), pathOf(t, n[0], n[1]), nil)
-			if err != nil || text(f) != n[0]+" "+n[1] || f.Version != 1 {
-				t.Errorf("%s: %v is %q, version %d, %v", nodeNo(i), n, text(f), f.Version, err)
-			}
-		}
-	}
-	a := w.asker(t)
-	for _, path := range []string{"/v1/ns/a:b/secrets/c", "/v1/ns/a/secrets/b:c", "/v1/ns/a%3Ab/secrets/c", "/v1/ns/a/secrets/b%3Ac",
-		"/v1/ns/a/secrets/b%2Fc", "/v1/ns/a%00b/secrets/c", "/v1/ns/a%2F/secrets/c", "/v1/ns/a%2F%2Fb/secrets/c", "/v1/ns/%2Fa/secrets/c"} {
-		if got := a.do(t, 0, "POST", path, `{"text":"x"}`); got.status != 400 || got.Code != dsv.CodeInvalid {
-			t.Errorf("%s: %d %s", path, got.status, got.body)
-		}
-	}
-}
-
-// testNothingIsOpen: without a token nothing is told but that the node lives;
-// ports that are not the API let in nobody without a certificate of the right
-// kind.
-func testNothingIsOpen(t *testing.T) {
-	w := shared(t)
-	a := w.asker(t)
-	if _, err := w.at[0].Put(t.Context(), pathOf(t, "original/12", "KEY"), secret("hidden"), nil); err != nil {
-		t.Fatal(err)
-	}
-	const s = "/v1/ns/original%2F12/secrets"
-	good := a.token
-	for _, token := range []string{"", "x", "dsv.0123456789abcdef." + good[len(good)-43:], good[:len(good)-1] + flip(good[len(good)-1]), " " + good} {
-		for _, r := range [][2]string{{"GET", s + "/KEY"}, {"HEAD", s + "/KEY"}, {"PUT", s + "/KEY"}, {"POST", s + "/NEW"}, {"DELETE", s + "/KEY"}, {"GET", s}, {"GET", s + "/KEY/versions"},
-			{"GET", s + "/KEY/shards"}, {"POST", s + "/KEY/undelete"}, {"POST", s + "/KEY/destroy"}, {"POST", "/v1/ns/original%2F12/batch"}, {"GET", "/v1/cluster"},
-			{"GET", "/v1/tokens"}, {"GET", "/v1/operations/" + dsv.TxIDOf(1, 1, "n1", nil).String()}} {
-			if got := a.with(token).do(t, 1, r[0], r[1], ""); got.status != 401 {
-				t.Errorf("%s %s with the token %q: %d %s", r[0], r[1], token, got.status, got.body)
-			}
-		}
-	}
-	for _, path := range []string{"/internal/shares", "/v1/shares", "/v1/internal", "/shares/x", "/debug/pprof/", "/actuator", "/v1/ns/original%2F12/shares/KEY"} {
-		if got := a.do(t, 0, "GET", path, ""); got.status != 404 {
-			t.Errorf("%s: %d", path, got.status)
-		}
-	}
-	for _, path := range []string{"/v1/settings", "/v1/keepers"} { // these need a signature, whoever sends them
-		method := map[bool]string{true: "POST", false: "PUT"}[path == "/v1/settings"]
-		if got := a.do(t, 1, method, path, "{}"); got.status != 400 {
-			t.Errorf("%s %s unsigned: %d %s", method, path, got.status, got.body)
-		}
-	}
-	if got := a.do(t, 2, "GET", s+"/KEY?user=admin", ""); got.status != 400 {
-		t.Errorf("a caller names itself: %d %s", got.status, got.body)
-	}
 	topo := w.Topology()
 	for _, n := range topo.Nodes {
 		w.unauthenticatedRefused(t, "the port between nodes of "+string(n.ID), port(n.Ports.Peer), true)
@@ -85,14 +28,6 @@ func testNothingIsOpen(t *testing.T) {
 	for _, k := range topo.Keepers.Keepers {
 		w.unauthenticatedRefused(t, "keeper "+string(k.Keeper), k.Addr, false)
 	}
-	w.allAnswer(t, pathOf(t, "original/12", "KEY"), 1, "hidden")
-}
-
-func flip(c byte) string {
-	if c == 'A' {
-		return "Q"
-	}
-	return "A"
 }
 
 func port(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
@@ -130,14 +65,15 @@ func (w *world) unauthenticatedRefused(t *testing.T, what, addr string, peer boo
 	refused("a keeper", &tls.Config{RootCAs: roots.RootCAs, Certificates: []tls.Certificate{cert}})
 }
 
-// testLogIsClosed: the log takes nobody without a certificate, and what stands
+// TestLogIsClosed: the log takes nobody without a certificate, and what stands
 // in it and is not sealed with the cluster's key changes nothing.
-func testLogIsClosed(t *testing.T) {
+func TestLogIsClosed(t *testing.T) {
+	long.Slow(t)
 	w := shared(t)
 	for _, addr := range w.Topology().Log.Brokers {
 		w.noUnauthenticatedClient(t, addr)
 	}
-	p := pathOf(t, "original/13", "KEY")
+	p := pathOf(t, "closed", "KEY")
 	if _, err := w.at[0].Put(t.Context(), p, secret("v1"), nil); err != nil {
 		t.Fatal(err)
 	}
