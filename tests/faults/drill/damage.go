@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -174,4 +175,8 @@ func (d *drill) loseSettings(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (d *drill) rebuilding(ctx context.Context, how string) *exec.Cmd {
+	return d.c.Ctl(ctx, "log", "rebuild", "--yes", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1), how)
 }

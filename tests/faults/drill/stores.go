@@ -136,3 +136,31 @@ func (d *drill) hasMoved(i int, driver string) action {
 		return os.Rename(old, old+".old")
 	}
 }
+
+// longest does f again and again until the function that it returns is called. That returns the longest
+// time without a success.
+func (d *drill) longest(ctx context.Context, f func(context.Context) error) func() time.Duration {
+	ctx, stop := context.WithCancel(ctx)
+	most := make(chan time.Duration)
+	go func() {
+		var gap time.Duration
+		for last := time.Now(); ctx.Err() == nil; {
+			if f(ctx) == nil {
+				gap, last = max(gap, time.Since(last)), time.Now()
+			}
+		}
+		most <- gap
+	}()
+	return func() time.Duration {
+		stop()
+		return (<-most).Round(time.Millisecond)
+	}
+}
+
+// anyOne returns one of the secrets that are acknowledged.
+func (d *drill) anyOne() (dsv.Path, string) {
+	for p, value := range d.ledger.Values() {
+		return p, value
+	}
+	return dsv.Path{}, ""
+}
