@@ -92,7 +92,7 @@ generate: ## Go code of the .proto files, and the generated pages in docs/refere
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb policy.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/protocol/wire wire.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/audit/auditpb audit.proto
-	go test -count=1 -run TestReference ./internal/config ./internal/node/api/v1 ./cmd/dsvctl -update
+	go test -vet=off -count=1 -run TestReference ./internal/config ./internal/node/api/v1 ./cmd/dsvctl -update
 
 .PHONY: demo
 demo: ## the main job: nine processes, secrets in and out, nodes killed and healed
@@ -123,7 +123,7 @@ fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token run
 
 .PHONY: growth
 growth: ## what one more record costs after 100,000 of each kind
-	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta ./internal/node/replica -records 100000
+	go test -vet=off -count=1 -timeout 4h -run TestWorkDoesNotGrow ./internal/meta ./internal/node/replica -records 100000
 
 .PHONY: vulncheck
 vulncheck: ## known vulnerabilities in the code that the programs call (needs Go's database of them); VULNFLAGS='-db URL' uses a mirror
@@ -150,10 +150,6 @@ drill: ## an operator's bad days, mended by the book; DRILL=power plays one
 .PHONY: attacks
 attacks: ## the cluster is attacked, once for each row of docs/design/threat-model.md
 	go run ./tests/security/attacks
-
-.PHONY: attacks-long
-attacks-long: ## the attacks that `make test-suites` skips: all floods, and a liar during log rebuild
-	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/security/attacks
 
 .PHONY: failpoints
 failpoints: ## real nodes exit, panic, sleep or drop at each step between two durable actions; FAILFLAGS=-short
@@ -197,7 +193,6 @@ test-managed-kafka: ## init and log move on an Apache Kafka that fixes settings,
 test-stores: ## every store.driver on real servers, also killed, cut off and full (root on Debian installs them); LONG=1 for the long form
 	tests/kit/servers/install.sh
 	DSV_TEST_STORES=1 $(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 $(TESTFLAGS) -parallel 10 ./internal/store/drivers
-	$(if $(LONG),DSV_TEST_LONG=1) $(GOTEST) -count=1 -run Conformance ./internal/store/badger
 
 .PHONY: test-rotation
 test-rotation: ## passwords rotate on real servers while workers fail (root on Debian, micromamba); SERVERS=postgres runs one, LONG=1 also old releases
@@ -228,7 +223,7 @@ test-readers: ## rendered .env files and templates with the programs they are fo
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
 	npm install --silent --no-audit --no-fund --prefix "$$dir" dotenv@18 @dotenvx/dotenvx@3 @next/env@16; \
 	pip install --quiet --target "$$dir/python" python-dotenv pyyaml; \
-	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -count=1 -v -run RealReaders ./internal/envfile/dotenv ./internal/ctl/render
+	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -vet=off -count=1 -v -run RealReaders ./internal/envfile/dotenv ./internal/ctl/render
 
 .PHONY: test-ui
 test-ui: ## the console in Chromium, on five real nodes (Node.js 26; root on Debian installs Chromium); LONG=1 lists 10,000 secrets

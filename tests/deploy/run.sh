@@ -16,4 +16,4 @@ type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forg
 	GOFLAGS=$(../../third_party/badger.sh plain) GOBIN=$work/helm/bin \
 		go install helm.sh/helm/v4/cmd/helm@v4.2.0 # this takes minutes
 
-go test -count=1 -timeout 20m -v . -tools "$@"
+go test -vet=off -count=1 -timeout 20m -v . -tools "$@"

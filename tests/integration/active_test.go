@@ -34,6 +34,7 @@ func (w *world) expectActive(t *testing.T, code int, line string) {
 // A command that takes a right away succeeds with one node down. It does not while k nodes have not read its change.
 func TestAChangeThatIsNotActiveIsNoSuccess(t *testing.T) {
 	long.Slow(t)
+	embeddedOnly(t)
 	w := ownWorld(t, "in-force", 5)
 	lay := w.Layout()
 	signed := " --dir " + lay.Dir + " --with " + lay.OperatorKey(1)

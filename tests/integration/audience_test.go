@@ -19,6 +19,7 @@ import (
 
 func TestANewClusterHasItsOwnAudience(t *testing.T) {
 	long.Slow(t)
+	embeddedOnly(t)
 	ctx, dir := t.Context(), t.TempDir()
 	c, err := cluster.Start(ctx, cluster.Options{Dir: dir, Nodes: 3, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Partitions: 1})
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package integration tests the whole house as real processes: five nodes,
 // three keepers and a log, on real disks, with real TLS, killed and paused with
-// real signals. The same tests run on the embedded broker and, with the
-// variable DSV_TEST_KAFKA set, on a real Apache Kafka.
+// real signals. The tests run on the embedded broker. With the variable
+// DSV_TEST_KAFKA set, those that depend on the broker run on a real Apache Kafka.
 //
 // Two clusters are shared by all tests of a run. A test that breaks something
 // leaves it broken: the next one that asks for the cluster has it repaired first

@@ -17,6 +17,7 @@ import (
 // The owner of a node's database deletes rows under the running node: first index rows, and then the tokens.
 func TestRowsDeletedInTheDatabase(t *testing.T) {
 	long.Only(t)
+	embeddedOnly(t)
 	w := ownWorld(t, t.TempDir(), 5)
 	check := func(err error) {
 		t.Helper()

@@ -135,6 +135,7 @@ func (n firstVersionOnly) Get(ctx context.Context, p dsv.Path, _ *dsv.ReadOption
 // TestLedgerCatchesFaults brings about each fault on real nodes, behind the ledger's back.
 func TestLedgerCatchesFaults(t *testing.T) {
 	long.Slow(t)
+	embeddedOnly(t)
 	w := shared(t).patient(t)
 	ctx := t.Context()
 	cl := w.at[0]

@@ -27,6 +27,7 @@ import (
 // themselves send no token there, and still reach the other members.
 func TestNoTokenGoesToAFormerMember(t *testing.T) {
 	long.Slow(t)
+	embeddedOnly(t)
 	w := ownWorld(t, "former", 5)
 	lay := w.Layout()
 	ctl := func(line string) (string, int) {

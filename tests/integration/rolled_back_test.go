@@ -13,7 +13,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/protocol/divergence"
-	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -21,7 +20,8 @@ import (
 // and the runbook's cure keeps the newest value and a revocation, given one of the three newer disks.
 func TestStatusAfterMostMachinesWentBack(t *testing.T) {
 	long.Slow(t)
-	w := ownWorld(t, "rolled-back", 5, func(o *cluster.Options) { o.Kafka = 0 })
+	embeddedOnly(t)
+	w := ownWorld(t, "rolled-back", 5)
 	lay := w.Layout()
 	must := func(err error) {
 		t.Helper()

@@ -17,6 +17,7 @@ import (
 // A node that loses its disk before it has made a new root key takes the old one back from its keepers.
 func TestARotationSucceedsOnlyWithANewKey(t *testing.T) {
 	long.Slow(t)
+	embeddedOnly(t)
 	w := ownWorld(t, "root-key", 5, func(o *cluster.Options) { o.Drain = 30 * time.Second })
 	n1, disk := w.Node(0), w.DataDir(0)
 	key := func() [32]byte {

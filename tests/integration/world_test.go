@@ -83,6 +83,14 @@ func onKafka() int {
 	return 1
 }
 
+// embeddedOnly skips a test on Apache Kafka, because what it proves does not depend on the broker.
+func embeddedOnly(t *testing.T) {
+	t.Helper()
+	if onKafka() > 0 {
+		t.Skip("the run on the embedded broker has this test")
+	}
+}
+
 // start starts a cluster of some nodes; whoever asks closes it.
 func start(dir string, nodes int, change ...func(*cluster.Options)) (*world, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
@@ -126,9 +134,10 @@ func shared(t *testing.T) *world {
 	return house.busy.get(t, "busy")
 }
 
-// quiet is the other one, for what repairs and states are about.
+// quiet is the other one, for the tests of keepers, disks and status.
 func quiet(t *testing.T) *world {
 	t.Helper()
+	embeddedOnly(t)
 	return house.quiet.get(t, "quiet")
 }
 

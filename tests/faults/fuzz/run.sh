@@ -16,7 +16,10 @@ grep -r --exclude-dir='.?*' --exclude-dir=dist --include='*_test.go' -o '^func F
 	[[ $name =~ ${FUZZ:-.} ]] || continue
 	dir=$(dirname "$file")
 	echo "== $dir $name"
-	go test "$faster" -vet=off -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
+	if [ "$dir" != "${built-}" ]; then
+		go test "$faster" -vet=off -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
+		built=$dir
+	fi
 	(cd "$dir" && GOGC=800 "$bin/test" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 1x \
 		-test.fuzzcachedir "$(go env GOCACHE)/fuzz/$(go list .)" </dev/null)
 done

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs the tests of this folder. Arguments go to go test.
 # As root on Debian, it unpacks a missing HAProxy or nginx into .build/balancers. Installing them would start servers.
-# With NGINX set to a version, it takes that nginx from conda-forge, with micromamba.
+# With NGINX set to a version, it takes that nginx from conda-forge, with micromamba, and skips the cases of HAProxy.
 set -eu
 cd "$(dirname "$0")/../../.."
 tools=$PWD/.build/balancers
@@ -25,5 +25,6 @@ if [ -n "${NGINX-}" ]; then
 	chosen=$PWD/.build/nginx-$NGINX
 	[ -d "$chosen" ] || micromamba create --quiet --yes --prefix "$chosen" -c conda-forge "nginx=$NGINX"
 	PATH=$chosen/sbin:$PATH
+	set -- -skip /haproxy "$@"
 fi
-DSV_TEST_BALANCERS=1 exec go test -count=1 -timeout 30m ./tests/interop/balancer "$@"
+DSV_TEST_BALANCERS=1 exec go test -vet=off -count=1 -timeout 30m ./tests/interop/balancer "$@"

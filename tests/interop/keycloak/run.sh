@@ -14,4 +14,4 @@ if [ ! -f "$KEYCLOAK/.built" ]; then
 fi
 . tests/interop/ui/tools.sh
 use_chromium
-exec go test -count=1 -timeout 20m -v ./tests/interop/keycloak "$@"
+exec go test -vet=off -count=1 -timeout 20m -v ./tests/interop/keycloak "$@"

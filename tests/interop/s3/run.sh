@@ -22,5 +22,5 @@ until (: <"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do
 	sleep 0.1
 done
 
-go test -count=1 -v ./internal/operator/backup
+go test -vet=off -count=1 -v ./internal/operator/backup
 go run ./tests/faults/drill -s3 s3://drill backup
