@@ -65,7 +65,7 @@ is_at_least() {
 install_language() {
 	local tools=$PWD/.build/languages
 	is_at_least "$1" "$2" && return
-	once "$3" micromamba create --quiet --yes --prefix "$tools/$3" -c conda-forge "$3=$2"
+	once "$3" micromamba create --quiet --yes --prefix "$tools/$3" -c conda-forge "$(tests/kit/pinned.sh conda "$3")"
 	export PATH=$tools/$3/bin:$PATH
 }
 

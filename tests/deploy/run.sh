@@ -11,9 +11,7 @@ if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pi
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade systemd python3-pip >/dev/null
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus && dpkg -x prometheus*.deb .) # to install it would start it
 fi
-type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" kubernetes-validate==1.37.0
-type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge kubernetes-helm=4.2.0 2>/dev/null ||
-	GOFLAGS=$(../../third_party/badger.sh plain) GOBIN=$work/helm/bin \
-		go install helm.sh/helm/v4/cmd/helm@v4.2.0 # this takes minutes
+type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" "$(../kit/pinned.sh pip kubernetes-validate)"
+type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge "$(../kit/pinned.sh conda kubernetes-helm)"
 
 go test -vet=off -count=1 -timeout 20m -v . -tools "$@"

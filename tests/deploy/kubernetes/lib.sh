@@ -10,7 +10,8 @@ install_tools() {
 	if [ -z "${K8S:-}" ]; then
 		type micromamba >/dev/null || { echo "install micromamba, or set K8S"; exit 1; }
 		K8S=$work/k8s
-		micromamba create -qy -p "$K8S" -c conda-forge kubernetes-{server,node,client}=1.34 kubernetes-helm=4 etcd coredns rclone
+		micromamba create -qy -p "$K8S" -c conda-forge \
+			$("$repo/tests/kit/pinned.sh" conda kubernetes-{server,node,client,helm} etcd coredns rclone)
 	fi
 	if ! type containerd iptables ip curl /usr/lib/cni/ptp >/dev/null 2>&1; then
 		apt-get -qq update

@@ -6,7 +6,8 @@ set -euo pipefail
 install_tools
 
 model=io.strimzi.api.kafka.model
-mvn -q -B -f "$repo/tests/deploy/kubernetes/strimzi.pom.xml" dependency:copy-dependencies "-DoutputDirectory=$work/jars"
+mvn -q -B -f "$repo/tests/deploy/kubernetes/strimzi.pom.xml" \
+	org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies "-DoutputDirectory=$work/jars"
 java -cp 'jars/*' io.strimzi.crdgenerator.CrdGenerator --target-kube 1.16+ --crd-api-version v1 --api-versions v1 --storage-version v1 \
 	--yaml $model.kafka.Kafka=crds/kafka.yaml $model.nodepool.KafkaNodePool=crds/pool.yaml $model.user.KafkaUser=crds/user.yaml
 

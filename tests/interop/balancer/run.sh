@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs the tests of this folder. Arguments go to go test.
 # As root on Debian, it unpacks a missing HAProxy or nginx into .build/balancers. Installing them would start servers.
-# With NGINX set to a version, it takes that nginx from conda-forge, with micromamba, and skips the cases of HAProxy.
+# With NEW_NGINX=1, it takes a newer nginx from conda-forge, with micromamba, and skips the cases of HAProxy.
 set -eu
 cd "$(dirname "$0")/../../.."
 tools=$PWD/.build/balancers
@@ -21,9 +21,10 @@ fi
 for libraries in "$tools"/lib/*-linux-* "$tools"/usr/lib/*-linux-*; do
 	export LD_LIBRARY_PATH="${LD_LIBRARY_PATH:+$LD_LIBRARY_PATH:}$libraries"
 done
-if [ -n "${NGINX-}" ]; then
-	chosen=$PWD/.build/nginx-$NGINX
-	[ -d "$chosen" ] || micromamba create --quiet --yes --prefix "$chosen" -c conda-forge "nginx=$NGINX"
+if [ -n "${NEW_NGINX-}" ]; then
+	package=$(tests/kit/pinned.sh conda nginx)
+	chosen=$PWD/.build/nginx-${package#*=}
+	[ -d "$chosen" ] || micromamba create --quiet --yes --prefix "$chosen" -c conda-forge "$package"
 	PATH=$chosen/sbin:$PATH
 	set -- -skip /haproxy "$@"
 fi

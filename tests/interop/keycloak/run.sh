@@ -7,7 +7,8 @@ version=26.4.7
 export KEYCLOAK="$PWD/.build/keycloak/keycloak-$version"
 
 if [ ! -f "$KEYCLOAK/.built" ]; then
-	mvn -q -B dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:$version:tar.gz -DoutputDirectory="$PWD/.build/keycloak"
+	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy \
+		-Dartifact=org.keycloak:keycloak-quarkus-dist:$version:tar.gz -DoutputDirectory="$PWD/.build/keycloak"
 	tar -C .build/keycloak -xf .build/keycloak/keycloak-quarkus-dist-$version.tar.gz
 	JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1 "$KEYCLOAK/bin/kc.sh" build --db=dev-mem
 	touch "$KEYCLOAK/.built"

@@ -2,6 +2,7 @@
 # Installs those of the named servers that are missing: etcd, postgres (with PgBouncer) and mariadb from Debian, which are the default,
 # and mysql, mysql8, redis and valkey from conda-forge, with micromamba. It needs root for that, and starts nothing.
 set -euo pipefail
+kit=$(dirname "$0")/..
 unpacked=/opt/dsv-test-servers # package servers looks here too
 PATH=$PATH:/usr/sbin:$unpacked/usr/bin:$unpacked/usr/sbin
 
@@ -54,7 +55,7 @@ for name; do
 	etcd) update; unpack etcd-server ;;
 	postgres) update; install_postgres ;;
 	mariadb) update; apt_install mariadb-server-core mariadb-client-core; unpack mariadb-server ;; # for its plugins
-	mysql8) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge mysql-server=8) ;;
-	*) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$name-server") ;;
+	mysql8) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$("$kit/pinned.sh" conda mysql-server=8)") ;;
+	*) (umask 022 && micromamba create -qy -p "$unpacked/$name-server" -c conda-forge "$("$kit/pinned.sh" conda "$name-server")") ;;
 	esac
 done
