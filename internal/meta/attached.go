@@ -26,15 +26,21 @@ func (m *machine) detaches(s *opState) (bool, error) {
 	return !slices.ContainsFunc(s.labels, keeps), nil
 }
 
-// LabelsPrefix is the common prefix of the rows with the labels of a partition.
-func LabelsPrefix(p dsv.Partition) []byte { return rowKey(p, kindLabels, 0) }
+// attaches reports whether an operation leaves its secret with the label that attaches it to another. It returns false
+// for an operation that changes no labels.
+func (s *opState) attaches() bool {
+	return slices.ContainsFunc(s.labels, func(l *metapb.Label) bool { return l.GetName() == attachment.Label })
+}
 
-// MayAttach returns the secret to which a row belongs, if the row may hold the label that attaches it to another
-// secret. It returns false if the row certainly does not.
-func MayAttach(row store.Row) (dsv.Path, bool) {
-	hasLabels := len(row.Key) > prefixLen && row.Key[0] == 'm' && row.Key[prefixLen-1] == kindLabels
-	if !hasLabels || !bytes.Contains(row.Value, []byte(attachment.Label)) {
-		return dsv.Path{}, false
-	}
-	return SecretOfRow(row.Key)
+// EachAttached calls f for every secret of a partition that is attached to another, and perhaps for a few more.
+func EachAttached(tx store.Txn, p dsv.Partition, f func(dsv.Path)) error {
+	return store.Scan(tx, rowKey(p, kindLabels, 0), func(row store.Row) error {
+		if !bytes.Contains(row.Value, []byte(attachment.Label)) {
+			return nil
+		}
+		if path, ok := SecretOfRow(row.Key); ok {
+			f(path)
+		}
+		return nil
+	})
 }

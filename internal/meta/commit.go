@@ -272,6 +272,7 @@ type DecidedOp struct {
 	HasTrimmed       bool   // max_versions has destroyed a version of the secret, now or earlier
 	MovedOffset      int64  // of the last purge that has moved the secret, now or earlier; 0 if none has
 	PurgedTo         uint64 // the last version that an earlier purge has removed
+	Attaches         bool   // it has written labels that attach the secret to another, as a rotation record
 }
 
 // finish stores the outcome of the transaction, also under its idempotency key, and reports the decision in m.eff.
@@ -302,6 +303,7 @@ func (m *machine) finish(t *transaction, outcome *metapb.TxRow, states []*opStat
 			o.RangeDestroyed = o.DestroyedThrough > 0
 			o.HasTrimmed = states[i].secret.row.GetTrimmedTo() > 0
 			o.MovedOffset = states[i].secret.row.GetMovedOffset()
+			o.Attaches = states[i].attaches()
 			o.PurgedTo = outcome.GetResults()[i].GetPurgedTo()
 		}
 	}

@@ -17,12 +17,6 @@ type Database struct {
 	rotationRecords rotationRecordIndex
 }
 
-func newDatabase(st store.Store, partitions int, onFailure func(error)) *Database {
-	db := &Database{partitions: partitions, onFailure: onFailure}
-	db.store = indexingStore{st, &db.rotationRecords} // Every write also updates that index.
-	return db
-}
-
 // commitFunc is a way to commit a transaction.
 type commitFunc func(store.Txn) error
 

@@ -48,6 +48,10 @@ func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out 
 	rank := d.Config.Rank(d.Tx.Partition, s.node)
 	ops := d.Msg.GetOps()
 	for i, o := range d.Ops {
+		if o.Attaches {
+			// This precedes the commit, so that no read sees the label and misses it in the index.
+			s.db.rotationRecords.add(o.Path.NS)
+		}
 		if err := s.dropDestroyedBy(tx, d, i, budget, out); err != nil {
 			return err
 		}

@@ -133,7 +133,7 @@ func New(cfg Config) (*Replica, error) {
 		Lifecycle: newLifecycle(e.logger),
 		env:       e,
 	}
-	r.Database = newDatabase(cfg.Store, cfg.Partitions, r.Lifecycle.fail)
+	r.Database = &Database{store: cfg.Store, partitions: cfg.Partitions, onFailure: r.Lifecycle.fail}
 	r.Partitions = newPartitions(e, cfg.Partitions, r.Lifecycle, r.Health)
 	identity, err := openIdentity(e, cfg, r.Database, r.Partitions)
 	if err != nil {
