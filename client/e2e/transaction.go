@@ -30,10 +30,7 @@ type transaction struct {
 	verdict e2e.Verdict
 }
 
-func (t *transaction) run(ctx context.Context) error {
-	if _, err := dsv.ParseNamespace(t.NS.String()); err != nil {
-		return err
-	}
+func (t *transaction) run(ctx context.Context) (dsv.BatchResult, error) {
 	t.RequestID = cmp.Or(t.RequestID, rand.Text())
 	err := t.s.retry(ctx, func(c *cluster) error {
 		if err := request.CheckPositions(c.partitionOf(t.NS), t.requestedOps...); err != nil {
@@ -51,7 +48,10 @@ func (t *transaction) run(ctx context.Context) error {
 	if path, missing := t.MissingSecret(err); missing {
 		err = t.s.withGone(ctx, path, err)
 	}
-	return withRequestID(err, t.RequestID)
+	if err != nil {
+		return dsv.BatchResult{}, withRequestID(err, t.RequestID)
+	}
+	return dsv.BatchResult{Written: t.written, Position: t.written[0].Position}, nil
 }
 
 // withGone adds to the "not found" of a write the reason that a read of that name gives, if the caller may read it.
@@ -99,7 +99,7 @@ func (t *transaction) try(ctx context.Context, c *cluster, gateway dsv.NodeID, b
 		return err
 	}
 	expired := t.CheckExpiries() // Only a repeated write may have an expiry in the past.
-	if t.key != "" && len(t.Checks) == 0 && (begun.KeyUsed || expired != nil) {
+	if t.key != "" && t.MayReplay() && (begun.KeyUsed || expired != nil) {
 		first, err := t.s.verdictOfKey(ctx, t.NS, t.key)
 		if err != nil {
 			return err
@@ -178,7 +178,7 @@ func (t *transaction) applyVerdict(ctx context.Context, v e2e.Verdict) error {
 		return t.startOver(v.Tx)
 	case st.DuplicateOf.IsZero():
 		return t.Rejection(st)
-	case st.Code == dsv.CodeIdempotencyReuse, len(t.Checks) > 0:
+	case st.Code == dsv.CodeIdempotencyReuse, !t.MayReplay():
 		return request.ErrIdempotencyKeyReused
 	}
 	first, err := agreed[e2e.Verdict](ctx, t.s, dsv.Namespace{}, t.post(e2e.PathOutcome, e2e.Outcome{Operation: st.DuplicateOf.String()}))

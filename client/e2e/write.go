@@ -5,13 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
@@ -25,19 +24,6 @@ func metaOf(o client.WriteOptions) request.Meta {
 func deferToHolders(auth.Verb, dsv.Path) error { return nil }
 
 func (s *session) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, o client.WriteOptions) (dsv.Written, error) {
-	if err := s.checkDestroys(ctx, ns, []dsv.Op{op}); err != nil {
-		return dsv.Written{}, err
-	}
-	if request.IsPlainPurge(op) {
-		result, err := s.purge(ctx, ns, []dsv.Op{op}, func() (dsv.BatchResult, error) {
-			w, err := s.write(ctx, ns, op, metaOf(o))
-			return dsv.BatchResult{Written: []dsv.Written{w}}, err
-		})
-		if err != nil {
-			return dsv.Written{}, err
-		}
-		return result.Written[0], nil
-	}
 	return s.write(ctx, ns, op, metaOf(o))
 }
 
@@ -45,27 +31,15 @@ func (s *session) write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m requ
 	if err := cmp.Or(request.CheckFieldsOf(op), request.CheckWrite(ns, op, m, deferToHolders)); err != nil {
 		return dsv.Written{}, err
 	}
-	t, err := s.newTransaction(ctx, ns, []dsv.Op{op}, m)
+	result, err := s.change(ctx, ns, []dsv.Op{op}, m)
 	if err != nil {
 		return dsv.Written{}, err
 	}
-	if options := t.Ops[0].Options; options.GetMovedTo() != nil {
-		move := e2e.Move{From: e2e.NameOf(t.Path(0)), Options: options}
-		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(e2e.PathCopy, move)); err != nil {
-			return dsv.Written{}, err
-		}
-	}
-	if err := t.run(ctx); err != nil {
-		return dsv.Written{}, err
-	}
-	return t.written[0], nil
+	return result.Written[0], nil
 }
 
 func (s *session) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o client.WriteOptions) (dsv.BatchResult, error) {
-	if err := s.checkDestroys(ctx, ns, ops); err != nil {
-		return dsv.BatchResult{}, err
-	}
-	return s.purge(ctx, ns, ops, func() (dsv.BatchResult, error) { return s.batch(ctx, ns, ops, metaOf(o)) })
+	return s.batch(ctx, ns, ops, metaOf(o))
 }
 
 func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
@@ -87,14 +61,23 @@ func (s *session) batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m r
 		}
 		return request.BatchOf(ns, ops, results)
 	}
-	t, err := s.newTransaction(ctx, ns, ops, m)
-	if err == nil {
-		err = t.run(ctx)
-	}
+	return s.change(ctx, ns, ops, m)
+}
+
+// change carries out checked operations in one transaction.
+func (s *session) change(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error) {
+	limited := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) {
+		return dsv.Path{NS: ns, Key: op.Key}, op.Metadata != nil && op.Metadata.MaxVersions != nil
+	})
+	author, err := s.authorIn(ctx, ns, limited)
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
-	return dsv.BatchResult{Written: t.written, Position: t.written[0].Position}, nil
+	t := &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), requestedOps: ops, key: m.IdempotencyKey}
+	if slices.ContainsFunc(ops, request.IsRemoval) {
+		return t.remove(ctx)
+	}
+	return t.run(ctx)
 }
 
 func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.LimitsChange, o client.WriteOptions) (dsv.NamespaceLimits, error) {
@@ -102,13 +85,13 @@ func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.Li
 	if err := cmp.Or(m.Validate(), request.CheckLimits(change)); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	author, err := s.authorFor(ctx, []dsv.Path{{NS: ns}})
+	author, err := s.authorIn(ctx, ns, []dsv.Path{{NS: ns}})
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	t := &transaction{s: s, Write: request.NewWrite(author, ns, nil, m), key: m.IdempotencyKey}
 	t.Ops = []request.Op{author.SetLimits(ns, change)}
-	if err := t.run(ctx); err != nil {
+	if _, err := t.run(ctx); err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
 	limits := t.verdict.Limits
@@ -116,20 +99,12 @@ func (s *session) SetLimits(ctx context.Context, ns dsv.Namespace, change dsv.Li
 	return limits, nil
 }
 
-func (s *session) newTransaction(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (*transaction, error) {
-	limited := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) {
-		return dsv.Path{NS: ns, Key: op.Key}, op.Metadata != nil && op.Metadata.MaxVersions != nil
-	})
-	author, err := s.authorFor(ctx, limited)
-	if err != nil {
-		return nil, err
+// authorIn returns the author of a write in ns that sets max_versions on the limited paths. The author knows on which
+// of them the caller has the verb destroy.
+func (s *session) authorIn(ctx context.Context, ns dsv.Namespace, limited []dsv.Path) (author request.Author, err error) {
+	if _, err := dsv.ParseNamespace(ns.String()); err != nil {
+		return author, err
 	}
-	return &transaction{s: s, Write: request.NewWrite(author, ns, ops, m), requestedOps: ops, key: m.IdempotencyKey}, nil
-}
-
-// authorFor returns the author of a write that sets max_versions on the limited paths. The author knows on which of
-// them the caller has the verb destroy.
-func (s *session) authorFor(ctx context.Context, limited []dsv.Path) (author request.Author, err error) {
 	author = s.author
 	author.MayDestroy, err = s.allowed(ctx, auth.Destroy, limited)
 	return author, err

@@ -107,9 +107,9 @@ func (sec *Secrets) WriteEntry(
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(form.isPlain)
 		}
-		written, _, refusal := sec.runAudited(ctx, s, req)
+		out, refusal := sec.transact(ctx, s, req)
 		if refusal == nil {
-			return written[0], form.isPlain, nil
+			return out.Written[0], form.isPlain, nil
 		}
 		if !hasPlain || dsv.CodeOf(refusal) != dsv.CodeVersionMismatch {
 			return dsv.Written{}, false, refusal

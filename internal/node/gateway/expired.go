@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -14,6 +15,9 @@ import (
 
 // refuseRevival refuses a write that would store an expired value again without an expiry.
 func (sec *Secrets) refuseRevival(ctx context.Context, s *Session, w *request.Write) error {
+	if !slices.ContainsFunc(w.Ops, request.Op.MayRevive) {
+		return nil
+	}
 	conf := sec.partitions.ConfigOf(sec.partitions.PartitionOf(w.NS))
 	expired, err := replica.Read(sec.db, func(tx store.Txn) (map[int]uint64, error) { return expiredVersions(tx, s, w, conf) })
 	if err != nil {

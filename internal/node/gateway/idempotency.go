@@ -37,21 +37,19 @@ func (sec *Secrets) firstOutcome(s *Session, req *txn.Request) (first dsv.TxID, 
 
 // replayOutcome answers a repeated request with the outcome of the first one. Both must have the same operations. Their
 // values must be equal too, as far as the caller may read them and they can be read in time.
-func (sec *Secrets) replayOutcome(
-	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
-) ([]dsv.Written, dsv.Position, error) {
+func (sec *Secrets) replayOutcome(ctx context.Context, s *Session, req *txn.Request, first dsv.TxID) (dsv.BatchResult, error) {
 	st, err := sec.lookupTx(first)
 	if err = cmp.Or(sec.health.CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
-		return nil, dsv.Position{}, err
+		return dsv.BatchResult{}, err
 	}
 	stored := func(path dsv.Path, version uint64) (dsv.Secret, error) {
 		return sec.valueToCompare(ctx, s, path, version)
 	}
 	if err := req.CheckReplay(st, stored); err != nil {
-		return nil, dsv.Position{}, err
+		return dsv.BatchResult{}, err
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
-	return sec.writeResults(req, st, first, pos), pos, nil
+	return dsv.BatchResult{Written: sec.writeResults(req, st, first, pos), Position: pos}, nil
 }
 
 // valueToCompare returns the value of a version. It returns the zero Secret if the caller may not read the value, or if

@@ -202,9 +202,9 @@ func (sec *Secrets) SetLimits(
 	}
 	req := sec.newRequest(s, ns, nil, m)
 	req.Ops = []request.Op{s.author().SetLimits(ns, change)}
-	_, pos, err := sec.runAudited(ctx, s, req)
+	out, err := sec.transact(ctx, s, req)
 	if err != nil {
 		return dsv.NamespaceLimits{}, err
 	}
-	return sec.appliedLimits(ns, pos)
+	return sec.appliedLimits(ns, out.Position)
 }

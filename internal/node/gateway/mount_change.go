@@ -162,11 +162,11 @@ func (t *MountTable) setMount(
 func (t *MountTable) writeMount(ctx context.Context, s *Session, row *metapb.Mount, m Meta) error {
 	req := t.rows.newRequest(s, meta.MountHome(pathOfMount(row)), nil, Meta{RequestID: m.RequestID})
 	req.Ops = []request.Op{{Kind: metapb.OpKind_SET_MOUNT, Options: &metapb.OpOptions{Mount: row}}}
-	_, pos, err := t.rows.runAudited(ctx, s, req)
+	out, err := t.rows.transact(ctx, s, req)
 	if err != nil {
 		return err
 	}
-	return t.rows.waitApplied(ctx, pos)
+	return t.rows.waitApplied(ctx, out.Position)
 }
 
 // awaitMembers waits a moment until all reachable members have applied as much of a partition as this node.

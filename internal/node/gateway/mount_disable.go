@@ -106,10 +106,7 @@ func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Names
 			if err := t.db.CheckUnlocked(ns); err != nil {
 				return err
 			}
-			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {
-				_, err := t.secrets.rotationRecordsToPurge(s, ns, purges)
-				return err
-			})
+			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error { return t.secrets.checkRemove(ctx, s, ns, purges) })
 			if err != nil {
 				return err
 			}

@@ -38,7 +38,7 @@ type mountRows interface {
 	waitLogEnd(context.Context, dsv.Partition, map[dsv.Partition]int64) error
 	waitApplied(context.Context, dsv.Position) error
 	newRequest(*Session, dsv.Namespace, []dsv.Op, Meta) *txn.Request
-	runAudited(context.Context, *Session, *txn.Request) ([]dsv.Written, dsv.Position, error)
+	transact(context.Context, *Session, *txn.Request) (dsv.BatchResult, error)
 }
 
 // mountContents is the part of Secrets that finds and removes what lies in a mount, with the caller's rights.
@@ -46,7 +46,7 @@ type mountContents interface {
 	Namespaces(context.Context, *Session, dsv.ListOptions) (dsv.Namespaces, error)
 	List(context.Context, *Session, dsv.Namespace, dsv.ListOptions, ...parse.Selector) (dsv.Names, error)
 	Batch(context.Context, *Session, dsv.Namespace, []dsv.Op, Meta) (dsv.BatchResult, error)
-	rotationRecordsToPurge(*Session, dsv.Namespace, []dsv.Op) ([]rotatedSecret, error)
+	checkRemove(context.Context, *Session, dsv.Namespace, []dsv.Op) error
 	Limits(context.Context, *Session, dsv.Namespace, dsv.ReadOptions) (dsv.NamespaceLimits, error)
 	SetLimits(context.Context, *Session, dsv.Namespace, dsv.LimitsChange, Meta) (dsv.NamespaceLimits, error)
 }

@@ -159,6 +159,11 @@ func (w *Write) UnchangedResult(found Observation) []dsv.Written {
 	}}
 }
 
+// MayReplay reports whether w can get the outcome that is stored under its idempotency key. A write with preconditions
+// cannot, because it may have read older versions than the first try did. It gets ErrIdempotencyKeyReused, and its
+// caller reads again.
+func (w *Write) MayReplay() bool { return len(w.Checks) == 0 }
+
 // CheckReplay returns nil if w repeats first, the transaction stored under its idempotency key, and so gets the same
 // results. Both must have the same operations and values. stored reads a value by its meta.Version.Number, or returns
 // the zero Secret for one that is not to be compared.

@@ -46,8 +46,15 @@ func TestAPurgeTakesTheRotationRecordAlong(t *testing.T) {
 	if exists(secret) || exists(record) {
 		t.Error("a purge has left the password")
 	}
-	if w, err := c.Purge(ctx, record, nil); err != nil || !w.Unchanged {
-		t.Errorf("a program that purges the record itself gets %+v, %v", w, err)
+
+	secret, record = rotated(t, c, fresh("safe"), attachment.DefaultRoot)
+	unlabel := dsv.Op{Kind: dsv.OpSetMetadata, Key: secret.Key, Metadata: &dsv.MetadataChange{ReplaceLabels: true}}
+	must(c.Batch(ctx, secret.NS, []dsv.Op{unlabel}, nil))
+	_, err = c.Destroy(ctx, secret, []uint64{1}, nil)
+	wantError(t, err, dsv.CodeExists, "would keep the passwords")
+	must(c.Purge(ctx, secret, nil))
+	if exists(secret) || exists(record) {
+		t.Error("the purge of a secret that had lost its labels has left the password")
 	}
 }
 

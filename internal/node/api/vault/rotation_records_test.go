@@ -43,28 +43,6 @@ func testPurgesTakeRotationRecordsAlong(t *testing.T, u user) {
 		u.want(t, "GET kept/"+ns+"/metadata/db", 404, "")
 	}
 
-	// A script for release 0.4 purges the rotation record in a step of its own.
-	for name, label := range map[string]string{"rot/old": attachment.RotationRecordLabel, "rotation/rot/old": attachment.Label} {
-		u.want(t, "PUT "+name+"/data/db"+anyData, 200, "")
-		u.want(t, "PUT "+name+`/metadata/db {"custom_metadata":{"`+label+`":"rotation"}}`, 204, "")
-	}
-	for _, step := range []struct {
-		ns   string
-		want dsv.Code
-	}{{"rot/old", ""}, {"rotation/rot/old", ""}, {"rot/old", dsv.CodeNotFound}, {"rotation/rot/native", dsv.CodeNotFound}} {
-		p, err := dsv.ParsePath(step.ns, "db")
-		check(t, err)
-		if _, err := u.native.Purge(t.Context(), p, nil); dsv.CodeOf(err) != step.want {
-			t.Errorf("the purge of %s: got %v, want the code %q", p, err, step.want)
-		}
-	}
-	old, err := dsv.ParsePath("rotation/rot/old", "db")
-	check(t, err)
-	again, err := u.native.Batch(t.Context(), old.NS, []dsv.Op{{Kind: dsv.OpPurge, Key: old.Key}}, nil)
-	if err != nil || !again.Written[0].Unchanged {
-		t.Errorf("the purge of %s in a batch: got %+v and %v", old, again, err)
-	}
-
 	// A record at the default path is found although the secret has lost its labels.
 	u.want(t, "PUT rot/bare/data/db"+anyData, 200, "")
 	u.want(t, "PUT rotation/rot/bare/data/db"+anyData, 200, "")

@@ -1,0 +1,71 @@
+package gateway
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/node/txn"
+	"github.com/dsvault/dsv/internal/protocol/request"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// remove is transact for operations that purge or destroy. Only these have to do with moves and rotation records.
+func (sec *Secrets) remove(ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op) (dsv.BatchResult, error) {
+	if options := req.Ops[0].Options; options.GetMovedTo() != nil { // A batch has no moves.
+		to, err := sec.findCopy(ctx, s, req.Path(0), options)
+		if err != nil {
+			return dsv.BatchResult{}, err
+		}
+		options.MovedTo = to
+	}
+	audited := false
+	result, err := request.Remove(ctx, remover{sec, s, req.RequestID}, req.NS, ops, func() (dsv.BatchResult, error) {
+		audited = true
+		return sec.transact(ctx, s, req)
+	})
+	if !audited {
+		s.auditWrites(req, nil, err)
+	}
+	return result, err
+}
+
+// checkRemove returns the error with which remove would refuse ops for the sake of a rotation record.
+func (sec *Secrets) checkRemove(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) error {
+	return request.CheckRemove(ctx, remover{secrets: sec, session: s}, ns, ops)
+}
+
+// remover is a gateway's [request.Remover]. It sees the labels of every secret, whatever the caller's rights.
+type remover struct {
+	secrets   *Secrets
+	session   *Session
+	requestID string
+}
+
+func (r remover) Describe(_ context.Context, path dsv.Path) (request.Description, error) {
+	p := r.secrets.partitions.PartitionOf(path.NS)
+	return replica.Read(r.secrets.db, func(tx store.Txn) (request.Description, error) {
+		row, _, err := meta.LookupSecret(tx, p, path)
+		if err != nil {
+			return request.Description{}, err
+		}
+		labels, err := meta.LookupLabels(tx, p, path)
+		return request.Description{Exists: meta.Exists(row), Labels: labels}, err
+	})
+}
+
+func (r remover) CheckPurge(_ context.Context, path dsv.Path) error {
+	if err := r.session.Authorize(OnSecret(auth.Destroy, path)); err != nil {
+		return err
+	}
+	return r.secrets.db.CheckUnlocked(path.NS)
+}
+
+// Purge goes on even if the caller has disconnected.
+func (r remover) Purge(ctx context.Context, path dsv.Path) error {
+	op := dsv.Op{Kind: dsv.OpPurge, Key: path.Key}
+	_, err := r.secrets.Write(context.WithoutCancel(ctx), r.session, path.NS, op, Meta{RequestID: r.requestID})
+	return err
+}
