@@ -1,5 +1,5 @@
 // Package txn runs the gateway's side of a write: a two-phase commit in which the Kafka log takes the decision. Start
-// at [Runner.Run], and then read attempt.go.
+// at [Runner.Run], and then read attempt.go and group.go.
 //
 // In the first phase, the gateway splits each value into shards, and sends every holder a PREPARE with that holder's
 // shards. A holder validates the request, stores it durably (it is then "staged"), and returns a signed
@@ -19,6 +19,7 @@
 // A transaction in this package is a write of the cluster, with a [dsv.TxID]. A store.Txn is something else: a
 // transaction of one node's store.
 //
-// Transactions that wait at the same gateway share their messages and log records: queue.go forms such groups, and
-// group.go runs them.
+// Every attempt at a transaction joins a group, which runs the first phase (prepare.go, tally.go) and appends the COMMIT.
+// Transactions that wait at the same gateway share a group, and so their messages and log records (queue.go). Any other
+// is a group of one.
 package txn

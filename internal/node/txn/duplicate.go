@@ -31,7 +31,8 @@ func (r *Runner) LookupIdempotencyKey(req *request.Write) (first dsv.TxID, ok bo
 // mayBeDuplicate reports whether the caller may have canceled this uncommitted attempt because another node has already
 // answered the same request.
 func (a *attempt) mayBeDuplicate(ctx context.Context) bool {
-	return errors.Is(ctx.Err(), context.Canceled) && a.req.IdempotencyKey != "" && !a.commitSent()
+	staged := a.prepareSent() && !a.commitSent()
+	return staged && errors.Is(ctx.Err(), context.Canceled) && a.req.IdempotencyKey != ""
 }
 
 // finishDuplicate goes on to commit an attempt whose idempotency key already has an outcome, so that the log rejects it
@@ -48,5 +49,6 @@ func (a *attempt) finishDuplicate(ctx context.Context, events <-chan replica.Eve
 	if _, answered, err := a.r.LookupIdempotencyKey(&a.req.Write); err != nil || !answered {
 		return a.onContextDone(events)
 	}
+	a.goAlone()
 	return a.awaitOutcome(ctx, events)
 }

@@ -12,29 +12,40 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
 )
 
-// groupTimeout is how long a group waits for the holders and the log. Then its members go on alone.
-const groupTimeout = 500 * time.Millisecond
+const (
+	// logCheckInterval is how often a write checks whether the log still responds.
+	logCheckInterval = 25 * time.Millisecond
+	// sharedProbeTimeout is how long a write waits for the probes of other partitions than its own.
+	sharedProbeTimeout = 500 * time.Millisecond
+)
 
-// errResendAlone stands for the reply of a holder that did not accept a PREPARE as part of a group.
-var errResendAlone = errors.New("txn: the stage has to be sent alone")
+// errGoAlone dismisses a member that may succeed without the others.
+var errGoAlone = errors.New("txn: the write has to go on alone")
 
-// group runs the first steps of several attempts together: it sends one message to each holder, and one log record to
-// each partition. It decides no outcome. A member is released once its COMMIT is sent to the log, or as soon as
-// anything else happens to it. It then continues on its own goroutine from the step that it has reached.
+// group takes attempts with the same holders as far as their COMMITs: it probes the log, sends one message to each
+// holder, counts the acknowledgements, and appends one record to each partition. A lone write is a group of one, whose
+// message is a plain PREPARE and whose record is a plain COMMIT.
 //
-// In this file, the members are those attempts, and not nodes.
+// A group decides no outcome. In this package, its members are attempts, and not nodes.
 type group struct {
 	r    *Runner
-	wake chan struct{} // is signaled when a reply has arrived
+	wake chan struct{} // is signaled when a member has a reply
 
-	mu      sync.Mutex // also guards all fields of the members
-	members []*attempt // not released yet, in the order in which they came
+	// deliverMu is held while a reply is delivered, so that the group sees it for all members or for none. Then they get
+	// ready together, and share a record.
+	deliverMu sync.Mutex
 
-	deliverMu sync.Mutex // is held while a reply is delivered, so that the group sees it for all members or for none
+	// mu also guards the state of the members. The group holds it from the check that an attempt is a member until it
+	// has noted what it sent for it. So an attempt that has left knows all that was sent, and nothing more will be.
+	mu sync.Mutex
+	// members are in the order in which they came, which is their order in the log. The slice is replaced, and never
+	// changed in place, so a loop over it may remove members.
+	members []*attempt
+	shared  bool               // it has started with several members
+	stop    context.CancelFunc // ends run; nil before the start
 }
 
 func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 1)} }
@@ -43,98 +54,141 @@ func newGroup(r *Runner) *group { return &group{r: r, wake: make(chan struct{}, 
 func (g *group) add(a *attempt) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	a.phases.enter(phaseQueue)
-	a.released = make(chan struct{})
-	a.wake = g.wake
+	a.dismissed = make(chan error, 1)
+	a.group.Store(g)
 	g.members = append(g.members, a)
 }
 
-// awaitRelease blocks until the group has released an attempt, which then belongs to its own goroutine again.
-func (g *group) awaitRelease(ctx context.Context, a *attempt) {
-	select {
-	case <-a.released:
-		return
-	case <-ctx.Done():
-	case <-g.r.lifecycle.Stopped():
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.release(func(member *attempt) bool { return member == a })
-}
-
-// release removes the chosen members from the group, and lets their goroutines continue. The caller holds g.mu.
-func (g *group) release(chosen func(*attempt) bool) {
-	var staying []*attempt
-	for _, a := range g.members {
-		if chosen(a) {
-			close(a.released)
-		} else {
-			staying = append(staying, a)
-		}
-	}
-	g.members = staying
-}
-
-func everyMember(*attempt) bool { return true }
-
-// start runs the group in the background, and returns its members. A single member is released at once.
+// start runs the group in the background, and returns its members.
 func (g *group) start() []*attempt {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	members := g.members
-	if len(members) < 2 || !g.r.tasks.Go(g.run) {
-		g.release(everyMember)
+	if len(members) == 0 {
+		return nil
+	}
+	var partitions []dsv.Partition
+	for _, a := range members {
+		if a.step == stepNew {
+			a.step = stepProbing
+			a.phases.enter(phasePrepare)
+		}
+		if a.step == stepProbing && !slices.Contains(partitions, a.txid.Partition) {
+			partitions = append(partitions, a.txid.Partition)
+		}
+	}
+	ctx, stop := context.WithCancel(g.r.tasks.Ctx)
+	g.stop = stop
+	g.shared = len(members) > 1
+	if !g.r.tasks.Go(func() { g.run(ctx, partitions) }) {
+		g.dismiss(errStopped, members...)
 	}
 	return members
 }
 
-func (g *group) run() {
-	logErr := g.awaitLog()
-	ctx, cancel := context.WithTimeout(g.r.tasks.Ctx, groupTimeout)
-	defer cancel()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if logErr != nil { // Alone, a member of another partition may succeed.
-		g.release(everyMember)
+// run works until no member is left. partitions are those of the members, or none for an attempt that has sent its
+// PREPAREs in an earlier group.
+func (g *group) run(ctx context.Context, partitions []dsv.Partition) {
+	if len(partitions) > 0 {
+		// A staged write blocks reads of its secrets while the log is down. So nothing is staged without a sign that the
+		// log takes records, and a write that is refused for its sake blocks no read (I18).
+		g.prepare(g.probe(ctx, partitions))
 	}
-	g.prepareAll()
-	for len(g.members) > 0 && ctx.Err() == nil {
-		g.mu.Unlock()
+	// The ticks also count the acknowledgements again, since one of a new store counts once its JOIN is applied.
+	ticks := time.Tick(logCheckInterval)
+	for {
+		g.advance()
 		select {
 		case <-g.wake:
+		case <-ticks:
+			g.checkLog()
 		case <-ctx.Done():
+			g.mu.Lock()
+			defer g.mu.Unlock()
+			g.dismiss(errStopped, g.members...)
+			return
 		}
-		g.mu.Lock()
-		g.processReplies()
-		g.commitReady()
-	}
-	g.release(everyMember)
-}
-
-// deliverReplies calls deliver, which must not block, and wakes the group.
-func (g *group) deliverReplies(deliver func()) {
-	g.deliverMu.Lock()
-	defer g.deliverMu.Unlock()
-	deliver()
-	notify(g.wake)
-}
-
-// notify wakes a group, and never blocks.
-func notify(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
 	}
 }
 
-// awaitLog returns nil once the partitions of all members are known to accept records.
-func (g *group) awaitLog() error {
-	g.mu.Lock()
-	partitions := lists.Map(byPartition(g.members), func(same []*attempt) dsv.Partition { return same[0].txid.Partition })
-	g.mu.Unlock()
-	ctx, cancel := context.WithTimeout(g.r.tasks.Ctx, groupTimeout)
-	defer cancel()
+// probe returns nil once all the partitions are known to accept records.
+func (g *group) probe(ctx context.Context, partitions []dsv.Partition) error {
+	if g.shared {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, sharedProbeTimeout)
+		defer cancel()
+	}
 	return g.r.prober.await(ctx, partitions...)
+}
+
+// prepare sends every holder the PREPAREs and its shards, unless the probe has failed.
+func (g *group) prepare(probeErr error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case len(g.members) == 0:
+		return
+	case probeErr != nil:
+		g.dismissForLog(probeErr, g.members...)
+		return
+	case len(g.members) > 1 && hook.FailPoint(hook.GroupBeforePrepare):
+		g.dismiss(errGoAlone, g.members...)
+		return
+	}
+	for _, a := range g.members {
+		a.step = stepPreparing
+	}
+	if !g.shared && hook.FailPoint(hook.BeforePrepare) {
+		return
+	}
+	first := g.members[0]
+	for rank, holder := range first.holders {
+		if rank == first.writeQuorum-1 && g.failsAmidPrepare() {
+			break
+		}
+		if len(g.members) > 1 {
+			g.prepareTogether(holder)
+		} else {
+			// Only the reply to a plain PREPARE says why a holder refuses.
+			first.prepareAlone(rank)
+		}
+	}
+	first.prepareLearners() // A write that has any goes alone.
+	if !g.shared && hook.FailPoint(hook.AfterPrepare) {
+		g.dismiss(first.timeoutError(), first)
+	}
+}
+
+func (g *group) failsAmidPrepare() bool {
+	if len(g.members) > 1 {
+		return hook.FailPoint(hook.GroupAmidPrepare)
+	}
+	return hook.FailPoint(hook.AmidPrepare)
+}
+
+// advance counts the replies that have arrived. It commits the members that have a write quorum, and dismisses those
+// that can no longer get one.
+func (g *group) advance() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.deliverMu.Lock()
+	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.replies) })
+	g.deliverMu.Unlock()
+
+	var ready []*attempt
+	for i, a := range g.members {
+		a.countReplies(arrived[i])
+		switch {
+		case a.hasQuorum():
+			// A holder acknowledges only what is on its disk, so w holders have the shards of what commits (I4).
+			ready = append(ready, a)
+		case a.missesQuorum():
+			g.dismiss(a.refusal(), a)
+		}
+	}
+	for _, same := range byPartition(ready) {
+		g.commit(same)
+	}
 }
 
 // byPartition splits attempts by their partition, and keeps their order.
@@ -150,137 +204,88 @@ func byPartition(attempts []*attempt) (out [][]*attempt) {
 	return out
 }
 
-func (g *group) prepareAll() {
-	if len(g.members) == 0 {
+// commit appends the COMMITs of members of one partition, in order, and in as few records as their acknowledgements
+// allow. That ends the group's work for them.
+func (g *group) commit(ready []*attempt) {
+	if !g.shared && hook.FailPoint(hook.AfterAcks) {
+		g.dismiss(ready[0].timeoutError(), ready[0])
 		return
 	}
-	if len(g.members) > 1 && hook.FailPoint(hook.GroupBeforePrepare) {
-		return
-	}
-	for _, a := range g.members {
-		a.step = stepPreparing
-		a.phases.enter(phasePrepare)
-	}
-	first := g.members[0]
-	for rank, holder := range first.holders {
-		if len(g.members) > 1 && rank == first.writeQuorum-1 && hook.FailPoint(hook.GroupAmidPrepare) {
-			break
-		}
-		g.sendPrepare(holder)
-	}
-}
-
-// sendPrepare sends one holder the PREPAREs and shards of all members in one message. Each member gets its reply, even
-// if it was released meanwhile.
-func (g *group) sendPrepare(to dsv.NodeID) {
-	var requests []replica.PrepareRequest
-	var proofs []peer.Proof
-	var ranks []int
-	var answers []chan prepareReply
-	for _, a := range g.members {
-		rank := slices.Index(a.holders, to)
-		requests = append(requests, a.prepareRequest(to, rank))
-		proofs = append(proofs, a.proof())
-		ranks = append(ranks, rank)
-		answers = append(answers, a.replies)
-	}
-	done := func(acks []*metapb.Ack, err error) {
-		g.deliverReplies(func() {
-			for i, rank := range ranks {
-				m := prepareReply{rank: rank, err: errResendAlone} // Alone, a write that is not at fault may succeed.
-				if err == nil && acks[i] != nil {
-					m = prepareReply{rank: rank, ack: acks[i]}
-				}
-				answers[i] <- m
-			}
-		})
-	}
-	send := func() peer.AbandonFunc { return g.r.peers.PrepareGroup(g.r.tasks.Ctx, to, requests, proofs, done) }
-	if to != g.r.member.Node {
-		abandon := shareAbandon(send(), len(g.members))
-		for _, a := range g.members {
-			a.abandons = append(a.abandons, abandon)
-		}
-	} else if !g.r.prepareLocally(send, requests...) {
-		done(nil, replica.ErrStopped)
-	}
-}
-
-// shareAbandon returns a function that abandons a request shared by n attempts. It takes effect only at the n-th call,
-// since until then some attempt still waits for the reply.
-func shareAbandon(abandon peer.AbandonFunc, n int) peer.AbandonFunc {
-	var mu sync.Mutex
-	all := make([]func(), 0, n)
-	return func(onDone func()) {
-		mu.Lock()
-		defer mu.Unlock()
-		all = append(all, onDone)
-		if len(all) < n {
-			return
-		}
-		abandon(func() {
-			for _, onDone := range all {
-				onDone()
-			}
-		})
-	}
-}
-
-// processReplies lets each member handle the replies that have arrived.
-func (g *group) processReplies() {
-	g.deliverMu.Lock()
-	arrived := lists.Map(g.members, func(a *attempt) int { return len(a.replies) })
-	g.deliverMu.Unlock()
-	for i, a := range g.members {
-		a.countAcks()
-		for n := arrived[i]; n > 0 && len(a.countedAcks) < a.writeQuorum; n-- { // Verifying more signatures would only cost time.
-			a.onReply(<-a.replies)
-			a.countAcks()
-		}
-	}
-}
-
-// commitReady sends the COMMITs of all members that are ready to the log, and releases those members. It also releases
-// the members that the replies to the group can no longer make ready.
-func (g *group) commitReady() {
-	g.release(func(a *attempt) bool { return a.holdersInGroup() < a.writeQuorum })
-	ready := lists.FilterMap(g.members, func(a *attempt) (*attempt, bool) { return a, len(a.countedAcks) >= a.writeQuorum })
-	for _, members := range byPartition(ready) {
-		g.commit(members)
-	}
-	g.release(func(a *attempt) bool { return slices.Contains(ready, a) })
-}
-
-// holdersInGroup counts the holders that have acknowledged the attempt in its group, or still may.
-func (a *attempt) holdersInGroup() (n int) {
-	for rank := range a.holders {
-		if !slices.Contains(a.resentRanks, rank) && !slices.Contains(a.refusedRanks, rank) {
-			n++
-		}
-	}
-	return n
-}
-
-// commit appends the COMMITs of attempts of one partition, in order. Those that the log does not take try again alone.
-func (g *group) commit(attempts []*attempt) {
-	commits := lists.Map(attempts, (*attempt).buildCommit)
-	for len(commits) > 0 {
+	commits := lists.Map(ready, func(a *attempt) *metapb.Commit {
+		return &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.tally.counted}
+	})
+	for len(ready) > 0 {
 		record, n := meta.CommitRecord(commits)
-		if n > 1 && hook.FailPoint(hook.GroupBeforeCommit) {
+		if err := g.appendRecord(ready[0].txid.Partition, record, n); err != nil {
+			// An attempt whose earlier COMMIT was void stays, and tries again: it could only end with an unknown outcome.
+			if !ready[0].commitSent() {
+				g.dismissForLog(replica.LogError(err), ready...)
+			}
 			return
 		}
-		if g.r.appender.Append(attempts[0].txid.Partition, record, nil) != nil {
-			return
-		}
-		for _, a := range attempts[:n] {
+		for _, a := range ready[:n] {
 			a.step = stepCommitting
 			a.phases.enter(phaseCommit)
-			a.phases.current.SetGroupSize(n)
+			if g.shared {
+				a.phases.current.SetGroupSize(n)
+			}
 		}
-		if n > 1 && hook.FailPoint(hook.GroupAfterCommit) {
+		if n == 1 && hook.FailPoint(hook.AfterCommit) || n > 1 && hook.FailPoint(hook.GroupAfterCommit) {
+			g.dismissForLog(replica.ErrLogUnresponsive, ready...)
 			return
 		}
+		g.remove(ready[:n]...)
 		commits = commits[n:]
-		attempts = attempts[n:]
+		ready = ready[n:]
+	}
+}
+
+// appendRecord hands a record with n COMMITs to the log. After an error, it was not sent.
+//
+// Kafka's response is not awaited, since it cannot tell the outcome. Either the applier delivers each COMMIT's event to
+// awaitOutcome, or that attempt ends with an unknown outcome.
+func (g *group) appendRecord(p dsv.Partition, record *metapb.Record, n int) error {
+	switch {
+	case n == 1 && hook.FailPoint(hook.BeforeCommit):
+		return nil // The COMMIT is lost on its way.
+	case n > 1 && hook.FailPoint(hook.GroupBeforeCommit):
+		return hook.ErrDropped
+	}
+	return g.r.appender.Append(p, record, nil)
+}
+
+// checkLog dismisses the members that would only wait for a log that has stopped responding.
+func (g *group) checkLog() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, a := range g.members {
+		if !a.commitSent() && g.r.log.Unresponsive(a.txid.Partition) {
+			g.dismiss(replica.ErrLogUnresponsive, a)
+		}
+	}
+}
+
+// dismissForLog is dismiss for an error of the log. That may be due to another member's partition or to the size of a
+// shared record, so only a write that has met it alone fails with it.
+func (g *group) dismissForLog(cause error, members ...*attempt) {
+	if g.shared {
+		cause = errGoAlone
+	}
+	g.dismiss(cause, members...)
+}
+
+// dismiss removes members, and tells their goroutines why. The caller holds g.mu.
+func (g *group) dismiss(cause error, members ...*attempt) {
+	for _, a := range members {
+		a.dismissed <- cause
+	}
+	g.remove(members...)
+}
+
+// remove takes those attempts out that are members, and ends a group that has none left. The caller holds g.mu.
+func (g *group) remove(attempts ...*attempt) {
+	g.members = slices.DeleteFunc(slices.Clone(g.members), func(a *attempt) bool { return slices.Contains(attempts, a) })
+	if len(g.members) == 0 && g.stop != nil {
+		g.stop()
 	}
 }

@@ -2,12 +2,10 @@ package txn
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
@@ -18,42 +16,26 @@ func (a *attempt) onDecision(e replica.Event) (Result, error) {
 	res := Result{Tx: a.txid, Status: s, Position: e.Position}
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
-		return res, errRetry // another writer has used our txid after our COMMIT was void
+		// Another writer has used the id, after a void COMMIT of this attempt had shown it the preimage.
+		return res, errRetry
 	case s.State == meta.TxCommitted, !s.DuplicateOf.IsZero():
 		return res, nil
 	}
 	return res, a.req.Rejection(s)
 }
 
-// noQuorumError returns the error for a missed write quorum. It names the holders that refused and, after a timeout,
-// those that have not answered.
-func (a *attempt) noQuorumError(timeout bool) error {
-	var silent []string
-	for rank, h := range a.holders {
-		if slices.Contains(a.refusedRanks, rank) || timeout && !slices.Contains(a.countedAcks, a.verifiedAcks[rank]) {
-			silent = append(silent, string(h))
-		}
-	}
-	err := quorumError(len(a.countedAcks), a.writeQuorum, silent, a.holderErr)
-	switch {
-	case dsv.KindOf(err) == dsv.KindDiskFull:
-		dsv.AsError(err).Detail = "nothing took effect: the disk is full, or the store is missing, on " + strings.Join(a.fullHolders, ", ")
-	case peer.IsLagging(a.holderErr) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
-		dsv.AsError(err).Detail += "; " + string(a.holderErrFrom) + " says: " + dsv.AsError(a.holderErr).Detail
-	}
-	return err
-}
-
-// fail ends an attempt without a decision. If a COMMIT was sent, the outcome is unknown. Otherwise the attempt is
-// aborted, and fails with cause.
-//
-// An attempt that the log has failed counts as in flight too. Holders cannot trust an abort, so they go on reporting
-// the write to readers until the log is back, and the caller must not be told that it has left nothing behind.
+// fail ends an attempt that has no decision and is in no group. It keeps I8: the caller hears that nothing took effect
+// only if no COMMIT was sent. Nobody else can send one, since only this attempt knows the preimage of its id.
 func (a *attempt) fail(cause error) (Result, error) {
 	if a.commitSent() {
 		return Result{Tx: a.txid}, request.UnknownOutcome(a.txid)
 	}
+	if !a.prepareSent() {
+		return Result{Tx: a.txid}, cause
+	}
 	a.abort()
+	// Holders cannot trust an abort, so they go on reporting the write to readers until the log is back. The caller must
+	// not be told that such a write has left nothing behind (I18).
 	if dsv.CodeOf(cause) == dsv.CodeLogUnavailable {
 		cause = request.UnknownOutcome(a.txid)
 	}
@@ -70,7 +52,7 @@ func (a *attempt) onContextDone(events <-chan replica.Event) (Result, error) {
 			return a.onDecision(e)
 		}
 	}
-	return a.fail(a.noQuorumError(true))
+	return a.fail(a.timeoutError())
 }
 
 // errStopped ends an attempt because the replica has stopped.

@@ -58,7 +58,8 @@ type queue struct {
 	expectedSize int // the size at which the next group stops lingering
 	lingerUntil  time.Time
 
-	announced      int // see Runner.Announce
+	// announced counts the writes that are still comparing their values, and that the next group waits for.
+	announced      int
 	announcedUntil time.Time
 
 	next  *group      // nil if no write waits
@@ -67,7 +68,7 @@ type queue struct {
 	writes, ops, bytes int
 }
 
-// groupable reports whether an attempt may join a group. While holders change, each write goes alone.
+// groupable reports whether an attempt may share its group with others. While holders change, each write goes alone.
 func (a *attempt) groupable(conf *meta.Config) bool {
 	changing := slices.ContainsFunc(a.learners, func(learner dsv.NodeID) bool { return learner != "" })
 	small := a.shardBytes() <= maxLargeBytes && len(a.shards) <= meta.GroupOps(conf.Q.N)/4
@@ -97,9 +98,8 @@ func (qs *queues) queueFor(holders []dsv.NodeID, shardBytes int) *queue {
 	return qs.byKey[key]
 }
 
-// join adds an attempt to the next group, and returns that group. The caller must call leave when the attempt has
-// ended.
-func (q *queue) join(a *attempt) *group {
+// join adds an attempt to the next group. The caller must call leave when the attempt has ended.
+func (q *queue) join(a *attempt) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	ops, bytes := len(a.shards), a.shardBytes()
@@ -109,13 +109,11 @@ func (q *queue) join(a *attempt) *group {
 	if q.next == nil {
 		q.next = newGroup(a.r)
 	}
-	g := q.next
-	g.add(a)
+	q.next.add(a)
 	q.writes++
 	q.ops += ops
 	q.bytes += bytes
 	q.schedule()
-	return g
 }
 
 func (q *queue) leave(a *attempt) {

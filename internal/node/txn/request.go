@@ -19,7 +19,8 @@ type Request struct {
 	// unless something fails. It must not block.
 	OnJoin func(dsv.TxID)
 
-	withdraw func() // nil unless a group waits for the request; see Runner.Announce
+	// withdraw is set while a group waits for the request, because it was announced.
+	withdraw func()
 }
 
 // Result is the outcome of a transaction that has committed, or whose idempotency key an earlier one has. For any other

@@ -1,26 +1,20 @@
 package txn
 
 import (
-	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
-	"github.com/dsvault/dsv/internal/protocol/request"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // Config configures a Runner. All fields are required.
@@ -97,30 +91,40 @@ var errLocked = fmt.Errorf("%w, which lock it", errStaleLimits)
 // KindUnavailable nothing took effect. After KindUnknownOutcome the transaction may still
 // take effect; the error has its id in Operation.
 //
-// An attempt that fails with errRetry is repeated once, after this node has caught up with the log. A destroy or purge
-// that a later version has overtaken is repeated as often as that happens.
+// It makes another attempt at the same transaction only if the last one can no longer take effect, and has failed
+// because this node was behind:
+//
+//   - A destroy or purge has missed a later version. This node has applied that version by now, so the attempt is
+//     repeated as often as that happens.
+//   - The holders or the log know a later time, CONFIG or limit (errRetry). This node catches up, and tries once more.
 func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
-	for try := 0; ; try++ {
+	caughtUp := false
+	for {
 		res, err := r.runAttempt(ctx, req)
-		for res.Status.Code == meta.CodeOvertaken { // this node knows of the later version now
-			res, err = r.runAttempt(ctx, req)
-		}
-		if !errors.Is(err, errRetry) {
+		switch {
+		case res.Status.Code == meta.CodeOvertaken:
+			continue
+		case !errors.Is(err, errRetry):
 			return res, err
-		}
-		if try > 0 && errors.Is(err, errLocked) {
-			if err := r.db.CheckUnlocked(req.NS); err != nil {
-				return res, err
-			}
-		}
-		if try > 0 {
-			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
-				Detail: "this node or others are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
+		case caughtUp:
+			return res, r.explainRefusal(req.NS, err)
 		}
 		if err := r.catchUp(ctx, req.NS, err); err != nil {
 			return res, err
 		}
+		caughtUp = true
 	}
+}
+
+// explainRefusal returns the caller's error for an errRetry that catching up has not cured.
+func (r *Runner) explainRefusal(ns dsv.Namespace, cause error) error {
+	if errors.Is(cause, errLocked) {
+		if err := r.db.CheckUnlocked(ns); err != nil {
+			return err
+		}
+	}
+	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
+		Detail: "this node or others are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
 }
 
 // catchUp brings this node up to date after an attempt that failed with cause. It waits for a barrier in the
@@ -174,98 +178,4 @@ func quorumError(have, need int, silent []string, cause error) error {
 		return c
 	}
 	return e
-}
-
-// runAttempt tries a transaction once, under a new id. The id has the start time by the partition's clock E, and the
-// COMMIT must be in the log within meta.MaxSkew of that.
-func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err error) {
-	if err := r.Admit(req); err != nil {
-		return Result{}, err
-	}
-	p := r.partitions.PartitionOf(req.NS)
-	conf := r.partitions.ConfigOf(p) // Admit has seen that there is one
-	if err := r.appender.CatchUpForWrite(ctx, p); err != nil {
-		return Result{}, err
-	}
-	a := &attempt{
-		r: r, req: req, writeQuorum: r.member.Quorum.W, holders: conf.Holders[p], learners: conf.Learners(p), preimage: make([]byte, 32),
-		replies:      make(chan prepareReply, conf.Q.N),
-		verifiedAcks: make([]*metapb.Ack, conf.Q.N),
-	}
-	_, _ = rand.Read(a.preimage)
-	a.txid = dsv.TxIDOf(p, r.partitions.EstimateE(p), r.member.Node, a.preimage)
-	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
-	a.phases.request = req.Proof.Span
-	a.phases.enter(phaseSplit)
-	defer func() { a.phases.end(res, err) }()
-	if err := a.buildPrepare(conf); err != nil {
-		return Result{}, err
-	}
-	if err := r.clock.CheckWriteTime(ctx, a.prepare); err != nil {
-		return Result{}, err
-	}
-	return a.run(ctx, conf)
-}
-
-// buildPrepare encrypts every value, splits it into shards, and builds the PREPARE, which is the same for all holders
-// and for the log.
-func (a *attempt) buildPrepare(conf *meta.Config) error {
-	basis, err := replica.Read(a.r.db, func(tx store.Txn) (request.Basis, error) { return a.req.ReadBasis(tx, conf) })
-	if err != nil {
-		return err
-	}
-	var b []byte
-	if b, a.shards, err = a.req.Seal(conf, a.txid, a.r.member.Node, basis); err != nil {
-		return err
-	}
-	a.prepare, err = a.r.partitions.DecodePrepare(b)
-	return err
-}
-
-// sendPrepare sends a node the PREPARE with the shards of a rank, and calls done with the reply, at most once. It does
-// not block.
-func (a *attempt) sendPrepare(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
-	r := a.r
-	q := a.prepareRequest(to, rank)
-	proof := a.proof()
-	send := func() peer.AbandonFunc { return r.peers.Prepare(r.tasks.Ctx, to, q, proof, done) }
-	if to != r.member.Node {
-		a.abandons = append(a.abandons, send())
-	} else if !r.prepareLocally(send, q) {
-		done(nil, replica.ErrStopped)
-	}
-}
-
-// prepareRequest returns the PREPARE with the shards of a rank. A request to this node gets copies of the shards, since
-// it can outlast the attempt, which wipes the originals.
-func (a *attempt) prepareRequest(to dsv.NodeID, rank int) replica.PrepareRequest {
-	q := replica.PrepareRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
-	for i, shards := range a.shards {
-		switch {
-		case shards == nil:
-		case to == q.From:
-			q.Shards[i] = bytes.Clone(shards[rank])
-		default:
-			q.Shards[i] = shards[rank]
-		}
-	}
-	return q
-}
-
-// prepareLocally runs send, a PREPARE to this node, on a new goroutine, and then wipes the requests' shards. If the
-// runner is closed, it only wipes them, and returns false.
-func (r *Runner) prepareLocally(send func() peer.AbandonFunc, requests ...replica.PrepareRequest) bool {
-	wipe := func() {
-		for _, q := range requests {
-			crypt.Wipe(q.Shards)
-		}
-	}
-	started := r.tasks.Go(func() {
-		defer wipe()
-		send()
-	})
-	if !started {
-		wipe()
-	}
-	return started
 }

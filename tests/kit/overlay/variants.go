@@ -23,7 +23,7 @@ var Variants = []Variant{
 		{"internal/node/replica/prepare_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
 	// Gateway and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
-		{"internal/node/txn/runner.go", "writeQuorum: r.member.Quorum.W,", "writeQuorum: r.member.Quorum.W - 1,"},
+		{"internal/node/txn/attempt.go", "writeQuorum: r.member.Quorum.W,", "writeQuorum: r.member.Quorum.W - 1,"},
 		{"internal/meta/commit.go", "< conf.Q.W {", "< conf.Q.W-1 {"}}},
 	// The caller is told "nothing took effect" after COMMIT was handed to the log.
 	{Name: "no-effect-after-commit", Seed: 1, Edits: []Edit{
@@ -35,7 +35,7 @@ var Variants = []Variant{
 	{Name: "group-commits-unnoticed", Seed: 5, Edits: []Edit{
 		{"internal/node/txn/attempt.go", "return a.step >= stepCommitting }", "return a.step >= stepCommitting && !a.grouped }"},
 		{"internal/node/txn/attempt.go", "type attempt struct {", "type attempt struct { grouped bool;"},
-		{"internal/node/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, true"}}},
+		{"internal/node/txn/group.go", "a.step = stepCommitting", "a.step, a.grouped = stepCommitting, g.shared"}}},
 	// The log does not check that an update replaces the version that it was compared with.
 	{Name: "update-without-check", Seed: 4, Edits: []Edit{
 		{"internal/protocol/request/update.go", "; needsCheck {", "; needsCheck && false {"}}},
@@ -144,7 +144,7 @@ var Variants = []Variant{
 		{"internal/node/replica/prepare.go", "row := s.shards.cipher.Seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.shards.cipher.Seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/node/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
+		{"internal/node/txn/attempt.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
 	// What a holder was shown for a caller counts at all others, too.
 	{Name: "statement-counts-anywhere", Seed: 2, Exact: true, Edits: []Edit{
 		{"internal/access/auth/tokenset.go", "[]byte(id), store[:])", "[]byte(id))"},
