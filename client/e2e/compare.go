@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/protocol/request"
@@ -122,7 +123,7 @@ func (t *transaction) plan(ctx context.Context, c *cluster, begun e2e.BeginRespo
 func (t *transaction) compareBegunSize(ctx context.Context, c *cluster, begun e2e.BeginResponse, found []request.Observation) (toRead []int, _ error) {
 	indexes := t.Comparable(c.Level)
 	switch {
-	case t.distrustsBegin, begun.Trims && c.Level < meta.UpdateCheckLevel: // Below that level, no check would show an outdated version.
+	case t.distrustsBegin, begun.Trims && !c.Level.Has(format.UpdateCheck): // Below that level, no check would show an outdated version.
 		return t.readable(ctx, indexes)
 	case len(indexes) == 0, begun.Unreadable:
 		return nil, nil

@@ -99,7 +99,7 @@ func (r *readState) complete(a agreement) bool {
 	for i, item := range r.items {
 		results[i].Found = item.Found
 		results[i].Position = position
-		results[i].Level = a.cluster.Level
+		results[i].Level = uint32(a.cluster.Level)
 		r.err = nil
 		if item.Problem != nil {
 			results[i].Err = withRequestID(item.Problem.AsError(item.Problem.Status), r.id)

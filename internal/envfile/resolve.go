@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
@@ -107,9 +107,9 @@ func (a *attempt) resolveEnc(r dotenv.Ref) string {
 }
 
 // renew adds an update with the value that a secret has already, if such an update would change the dates of its
-// version. Below meta.RenewLevel it adds none, since that would make a version.
+// version. Below format.Renew it adds none, since that would make a version.
 func (a *attempt) renew(key dsv.Key, old request.ReadResult, expires dsv.Time) {
-	if !a.Update || old.Level < meta.RenewLevel || !a.comparesValues() || !a.can(auth.Update, key) {
+	if !a.Update || !format.Level(old.Level).Has(format.Renew) || !a.comparesValues() || !a.can(auth.Update, key) {
 		return
 	}
 	lacksDue := old.Due.IsZero() && !request.CertificateExpiry(old.Value).IsZero()

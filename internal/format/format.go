@@ -42,6 +42,9 @@ func (l Level) Has(r Rule) bool { return l >= r.Since() }
 // active, and a record of the version other counts where l is active.
 func (l Level) Includes(other Level) bool { return l >= other }
 
+// IsKnown reports whether this release understands the level.
+func (l Level) IsKnown() bool { return l <= Newest }
+
 // Require returns nil if the level has a rule, and otherwise refuses the field of a request that needs it.
 func (l Level) Require(r Rule, field string) error {
 	if l.Has(r) {

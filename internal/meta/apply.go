@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -195,7 +196,7 @@ func (m *machine) applyBody() error {
 	if err != nil {
 		return err
 	}
-	if v := rec.GetVersion(); v < FirstLevel || v > c.Level {
+	if v := format.Level(rec.GetVersion()); !v.Includes(format.First) || !c.Level.Includes(v) {
 		return m.void(VoidVersion)
 	}
 	switch b := rec.GetBody().(type) {
@@ -223,7 +224,7 @@ func (m *machine) applyBody() error {
 const (
 	VoidUnreadable   = "unreadable"               // not a record, altered, or of another version
 	VoidVersion      = "version"                  // of a level above that of the active CONFIG
-	VoidTooOld       = "too old to tell"          // CONFIG: of a higher level than Level, so it is not void, but stops this node
+	VoidTooOld       = "too old to tell"          // CONFIG: of a higher level than format.Newest, so it is not void, but stops this node
 	VoidKind         = "kind"                     // a kind of record that belongs to the other topic
 	VoidUnconfigured = "before CONFIG"            // nothing counts before CONFIG
 	VoidEpoch        = "another epoch"            // COMMIT: not the active epoch; CONFIG: not the next one

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/internal/store"
@@ -13,7 +14,7 @@ import (
 // detaches reports whether the new labels of an operation would end or change the attachment of its secret.
 func (m *machine) detaches(s *opState) (bool, error) {
 	conf, err := m.config()
-	if err != nil || conf.Level < AttachedLevel || !s.secret.row.GetLabeled() {
+	if err != nil || !conf.Level.Has(format.Attached) || !s.secret.row.GetLabeled() {
 		return false, err
 	}
 	old, err := LookupLabels(m.tx, m.p, s.path)

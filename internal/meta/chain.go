@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -67,7 +68,7 @@ func (c *Chain) Newest() (Config, []*metapb.Config) {
 // ReadChain decodes and verifies all CONFIGs of a cluster, oldest first, and also returns the newest. It drops fields
 // that no signature covers, because nodes would refuse a record that has them.
 func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, newest Config, err error) {
-	return readChainUpTo(Level, all, cluster)
+	return readChainUpTo(format.Newest, all, cluster)
 }
 
 // ReadChainAsClient returns the newest CONFIG as ReadChain does, but also reads later levels, without their new fields.
@@ -78,7 +79,7 @@ func ReadChainAsClient(all [][]byte, cluster string) (Config, error) {
 	return newest, err
 }
 
-func readChainUpTo(maxLevel uint32, all [][]byte, cluster string) (out []*metapb.Config, newest Config, err error) {
+func readChainUpTo(maxLevel format.Level, all [][]byte, cluster string) (out []*metapb.Config, newest Config, err error) {
 	for _, b := range all {
 		c := new(metapb.Config)
 		if len(b) > MaxRecord || (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, c) != nil {

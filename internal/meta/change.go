@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -19,10 +20,10 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 			s.reportKept(res, t.config.Level)
 			continue
 		}
-		if t.config.Level >= AuthorsLevel && len(t.Msg.GetCaller()) <= maxAuthor {
+		if t.config.Level.Has(format.Authors) && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
-		s.byImport = t.config.Level >= GoneLevel && hasSyncMark(s.op)
+		s.byImport = t.config.Level.Has(format.Gone) && hasSyncMark(s.op)
 		before := datesOf(row)
 		if err := m.setMetadata(s); err != nil {
 			return err
@@ -55,7 +56,7 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	case metapb.OpKind_UNDELETE:
 		return m.reopen(s, s.named[0], res)
 	case metapb.OpKind_DESTROY:
-		if t.config.Level >= TrimmedDestroysLevel {
+		if t.config.Level.Has(format.TrimmedDestroys) {
 			if err := m.markTrimmed(s); err != nil {
 				return err
 			}
@@ -66,7 +67,7 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 	case metapb.OpKind_UNDELETE_VERSIONS:
 		return m.undeleteVersions(s, res)
 	case metapb.OpKind_PURGE:
-		if t.config.Level >= GoneLevel {
+		if t.config.Level.Has(format.Gone) {
 			if err := m.noteMoveOfDestroyed(s); err != nil {
 				return err
 			}
@@ -101,7 +102,7 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 		if err != nil {
 			return err
 		}
-		if t.config.Level >= DueLevel {
+		if t.config.Level.Has(format.Due) {
 			res.Replaced = replacedOptions(old.row)
 		}
 		if s.op.GetInheritsDates() && !Expired(old.row.GetExpiresUs(), from) {
@@ -111,7 +112,7 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 			return err
 		}
 	}
-	if t.config.Level >= GoneLevel && justMoved(row) {
+	if t.config.Level.Has(format.Gone) && justMoved(row) {
 		res.Replaced = &metapb.Replaced{Moved: true}
 	}
 	row.LastVersion++

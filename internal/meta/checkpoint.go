@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -134,7 +135,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 // stopgap reports whether a checkpoint is made only because the members have changed. New members may need it to start
 // from, while only k holders are left. It allows no more records to be deleted than the previous checkpoint did.
 func (c Config) stopgap(row *metapb.CheckpointRow) bool {
-	return c.Level >= stopgapLevel && row.GetDue()
+	return c.Level.Has(format.Stopgap) && row.GetDue()
 }
 
 // applyChunk applies a chunk of a snapshot. Only the next chunk of the pending checkpoint has an effect. The chunks at

@@ -6,6 +6,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -92,7 +93,7 @@ func TestBarriersAndForeignBodiesDoNothingElse(t *testing.T) {
 	w.voided(VoidUnreadable, nil)
 	w.voided(VoidKind, &metapb.Setting{Type: "token", Id: "x"})
 	w.voided(VoidKind, &metapb.Record{Version: 1})
-	w.voided(VoidVersion, &metapb.Record{Version: Level + 1})
+	w.voided(VoidVersion, &metapb.Record{Version: format.Newest + 1})
 }
 
 // However long the log was quiet, and however far the broker's clock jumps: a

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -175,7 +176,7 @@ func (m *machine) admit(conf *Config, c *Commit) (_ *transaction, void string, e
 		return nil, VoidPartition, nil
 	case len(c.preimage) != preimageSize || dsv.TxIDOf(m.p, c.Tx.T0, dsv.NodeID(c.Msg.GetGateway()), c.preimage) != c.Tx:
 		return nil, VoidPreimage, nil
-	case c.Msg.GetEpoch() != conf.Epoch, conf.Level >= earlyCommitLevel && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
+	case c.Msg.GetEpoch() != conf.Epoch, conf.Level.Has(format.NoEarlyCommit) && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
 		return nil, VoidEpoch, nil
 	case m.head.GetEUs() > c.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil

@@ -43,8 +43,8 @@ func LastExposedImport(tx store.Txn, p dsv.Partition) (int64, error) {
 	return t.imported, err
 }
 
-// NeedsExposureLevel reports whether the PREPARE is void below ExposureLevel.
-func (p *Prepare) NeedsExposureLevel() bool {
+// needsExposure reports whether the PREPARE is void below format.Exposure.
+func (p *Prepare) needsExposure() bool {
 	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
 		in := op.GetOptions().GetImported()
 		return in != nil && in.Exposure != nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -28,12 +29,12 @@ type Config struct {
 	Operators  [][]byte     // Ed25519 keys; any of them signs the next CONFIG
 	Q          dsv.Quorum
 	Partitions int
-	Generation int        // of the log: 0 is the first
-	Starts     []LogStart // of a rebuilt log: one for each partition, then the control topic's; nil unless this CONFIG begins that log
-	Closed     bool       // this generation ends with this CONFIG
-	Level      uint32     // the highest level of the records that may follow
-	Software   string     // the version of DSV that raised the level, for messages
-	Salt       []byte     // see meta.proto
+	Generation int          // of the log: 0 is the first
+	Starts     []LogStart   // of a rebuilt log: one for each partition, then the control topic's; nil unless this CONFIG begins that log
+	Closed     bool         // this generation ends with this CONFIG
+	Level      format.Level // the highest level of the records that may follow
+	Software   string       // the version of DSV that raised the level, for messages
+	Salt       []byte       // see meta.proto
 
 	Protected dsv.Protected // A prefix that one CONFIG protects is protected by all later ones.
 
@@ -75,7 +76,7 @@ const (
 func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Config, error) {
 	c.Epoch = before.Epoch + 1
 	if before.Epoch == 0 {
-		c.Level = cmp.Or(c.Level, Level)
+		c.Level = cmp.Or(c.Level, format.Newest)
 	} else {
 		c.OwnAudience = before.OwnAudience
 	}
@@ -90,7 +91,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	}
 	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: convert[string](c.Members), MemberKeys: c.MemberKeys,
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
-		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
+		Generation: uint32(c.Generation), Closed: c.Closed, Level: uint32(c.Level), Software: c.Software, Salt: c.Salt,
 		Holders: c.encodeHolders(c.Holders), NextHolders: c.encodeHolders(c.NextHolders), Removed: convert[string](c.Removed), Compromised: convert[string](c.Compromised)}
 	doc.Protected = c.Protected
 	doc.OwnAudience = c.OwnAudience
@@ -125,7 +126,7 @@ func (c Config) Scope() dsv.SettingScope {
 func (c Config) Audience() string { return c.Scope().Audience() }
 
 // PracticeMark ends the salt of the CONFIG with which a practice restore begins. It is in the salt, because a restore
-// keeps the level of its backups, and every level accepts any salt.
+// may keep the level of its backups, and every level accepts any salt.
 const PracticeMark = " for practice"
 
 // IsPractice reports whether the cluster was restored for practice. No command signs a CONFIG after such a one.
@@ -144,11 +145,11 @@ func (c Config) sum() []byte {
 // change, and neither does a member's rank. The level never falls, and no prefix loses its protection. For a CONFIG
 // that only a later version understands, void is VoidTooOld, and c.TooOld names that version.
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
-	return acceptUpTo(Level, before, pb)
+	return acceptUpTo(format.Newest, before, pb)
 }
 
 // acceptUpTo is Accept for a reader that understands the levels up to maxLevel.
-func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, void string) {
+func acceptUpTo(maxLevel format.Level, before Config, pb *metapb.Config) (c Config, void string) {
 	c, err := configUpTo(maxLevel, pb.GetDocument(), before)
 	tooOld := errors.Is(err, ErrTooOld)
 	if !tooOld && (err != nil || !c.valid()) {
@@ -162,7 +163,7 @@ func acceptUpTo(maxLevel uint32, before Config, pb *metapb.Config) (c Config, vo
 	case c.Epoch != before.Epoch+1:
 		return c, VoidEpoch
 	case tooOld: // only the operator's signature can be checked
-	case c.Level < before.Level, !c.keepsProtected(before):
+	case !c.Level.Includes(before.Level), !c.keepsProtected(before):
 		return c, VoidConfigured
 	case before.Epoch > 0 && (c.Cluster != before.Cluster || c.Q != before.Q || c.Partitions != before.Partitions):
 		return c, VoidConfigured
@@ -206,8 +207,8 @@ func (c Config) valid() bool {
 		len(c.Members) < c.Q.N || len(c.Members) > maxMembers || len(c.MemberKeys) != len(c.Members),
 		len(c.Operators) < 1 || len(c.Operators) > maxOperators,
 		slices.ContainsFunc(slices.Concat(c.MemberKeys, c.Operators), func(key []byte) bool { return len(key) != ed25519.PublicKeySize }),
-		c.Level < FirstLevel,
-		c.OwnAudience && c.Level < AudienceLevel,
+		!c.Level.Includes(format.First),
+		c.OwnAudience && !c.Level.Has(format.Audience),
 		c.Partitions < 1 || c.Partitions > maxPartitions,
 		c.Starts != nil && len(c.Starts) != c.Partitions+1:
 		return false
@@ -234,19 +235,19 @@ func ReadConfig(tx store.Txn, p dsv.Partition) (Config, bool, error) {
 }
 
 func configOf(document []byte, before Config) (Config, error) {
-	return configUpTo(Level, document, before)
+	return configUpTo(format.Newest, document, before)
 }
 
-func configUpTo(maxLevel uint32, document []byte, before Config) (c Config, err error) {
+func configUpTo(maxLevel format.Level, document []byte, before Config) (c Config, err error) {
 	doc := new(metapb.ConfigDocument)
-	if err := proto.Unmarshal(document, doc); err != nil || hasUnknownFields(doc) && doc.GetLevel() <= Level {
+	if err := proto.Unmarshal(document, doc); err != nil || hasUnknownFields(doc) && format.Level(doc.GetLevel()).IsKnown() {
 		return c, fmt.Errorf("%w: not a CONFIG of this version: %w", ErrRecord, err)
 	}
 	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: convert[dsv.NodeID](doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
 		Operators: doc.GetOperators(), Q: dsv.Quorum{K: int(doc.GetK()), N: int(doc.GetN()), W: int(doc.GetW())}, Partitions: int(doc.GetPartitions()),
-		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: doc.GetLevel(), Software: doc.GetSoftware(), Salt: doc.GetSalt()}
+		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: format.Level(doc.GetLevel()), Software: doc.GetSoftware(), Salt: doc.GetSalt()}
 	c.identify(document, before)
-	if c.Level > maxLevel {
+	if !maxLevel.Includes(c.Level) {
 		return c, c.TooOld()
 	}
 	c.Protected = doc.GetProtected()

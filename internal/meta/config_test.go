@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -126,7 +127,7 @@ func TestTooOld(t *testing.T) {
 	w := newWorld(t)
 	sign := func(by string, before Config) *metapb.Config {
 		later := before
-		later.Level, later.Software = Level+1, "dsv v9"
+		later.Level, later.Software = format.Newest+1, "dsv v9"
 		pb := must(later.Sign(keyOf(by), before))(t)
 		doc := new(metapb.ConfigDocument)
 		must(0, proto.Unmarshal(pb.Document, doc))(t)
@@ -137,7 +138,7 @@ func TestTooOld(t *testing.T) {
 	}
 	w.voided(VoidSignature, sign("n1", w.cfg))
 	for signer, want := range map[string]string{"n1": VoidSignature, "operator-1": ""} {
-		if c, void := acceptUpTo(Level+1, w.cfg, sign(signer, w.cfg)); void != want || len(c.Holders) != w.cfg.Partitions {
+		if c, void := acceptUpTo(format.Newest+1, w.cfg, sign(signer, w.cfg)); void != want || len(c.Holders) != w.cfg.Partitions {
 			t.Errorf("a client finds the CONFIG of %s void for %q, with the holders %v", signer, void, c.Holders)
 		}
 	}

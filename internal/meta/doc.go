@@ -43,47 +43,9 @@
 //
 // # Levels
 //
-// Nodes of two versions of DSV run side by side while a cluster is upgraded, and must decide alike. So every kind,
-// field and rule of records belongs to a level. The CONFIG has the active level, which an operator raises once all
-// members understand the next one (dsvctl log upgrade). To add something new:
-//
-//   - Raise Level by one, and name that level in levels.go.
-//   - Have a new kind of record carry that level as its version, and treat it as void otherwise. For a new rule,
-//     check the level of the active CONFIG.
-//   - Write it only where that level is active.
-//   - If the CONFIG needs another field, add it to metapb.ConfigDocument, never to metapb.Config.
-//
-// Each level has all that the lower ones have, and the following:
-//
-//   - Level 2: the checks of a PREPARE, and the authors (of 32 bytes at most) of deletes, undeletes and destroys.
-//     Revoked tokens keep their names, and only the operator creates admin tokens.
-//   - Level 3: CodeOvertaken.
-//   - Level 4: labels, limits, expiry, flags on versions, purges, imports and extended names (see
-//     docs/design/protocol-lifecycle.md). For access: roles, issuers, bindings, and the verbs audit and import.
-//   - Level 5: GROUP, and the verb backup.
-//   - Level 6, for secrets: mounts, due dates, IMPORT_AMEND, OpResult.replaced, the mark of a trimmed version that a
-//     DESTROY names, the protected prefixes of a CONFIG, and the OpOptions if_plain, if_unchanged_since, moved_to
-//     and sync_mark.
-//   - Level 6, for tokens and roles: the public keys of revoked tokens, end-to-end tokens, child tokens with fewer
-//     rights, several roles, the verb manage, names of roles and bindings with a prefix, and rules with keys,
-//     wildcards, variables and exceptions.
-//   - Level 6, for logins: logouts, addresses whose domain is case-insensitive, nomad_namespace as an identity, and
-//     the variables, max_ttl, period and oldest valid revision of bindings.
-//   - Level 7: attachments that only a purge ends, if_unchanged_since on every operation, no_destroy, the exposure
-//     of an imported version, Replaced.moved and the sync mark of a SET_LIMITS. For access: the check digits of
-//     accessors, and end-to-end issuers.
-//   - Level 8: one check for each transaction of a GROUP, and the share set in a check. Updates have a check from this
-//     level on.
-//   - Level 8, for mounts: plain_values.
-//   - Level 8, for logins: the replica in a pass.
-//   - Level 9, for logins: the own audience of a cluster, and events of GitHub that a binding must name.
-//   - Level 9, for secrets: RENEW, the dates in the result of a KEEP, and a check for each operation of a GROUP.
-//     Batches have checks from this level on.
-//   - Level 9, for reads: gateways refuse @all while a secret has expired, is a loader variable or is a wrapped value.
-//     They also refuse to render a wrapped value or a loader variable.
-//
-// A node stops before a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
-// continues from there once a later version runs. Only the operator can stop a node in this way.
+// Every kind, field and rule of records belongs to a format level, and package format has the table. A record's version
+// is its level. It counts only after a CONFIG that has this level or a higher one, and until then it is void on every
+// node, whether or not the node understands it.
 //
 // # How a COMMIT is decided
 //

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -137,7 +138,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"in a tick": marshal(inBarrier), "another body": {0x08, 1, 0xa2, 0x06, 0},
 		"no body": marshal(&metapb.Record{Version: 1}), "version 0": marshal(&metapb.Record{Body: good.Body}),
 		"a CONFIG that older versions cannot read": marshal(&metapb.Record{Version: 2, Body: &metapb.Record_Config{Config: &metapb.Config{}}}),
-		"a later version":                          marshal(&metapb.Record{Version: Level + 1, Body: good.Body}),
+		"a later version":                          marshal(&metapb.Record{Version: format.Newest + 1, Body: good.Body}),
 		"too long":                                 marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: &metapb.Setting{Value: make([]byte, MaxRecord)}}}),
 	} {
 		if rec := Decode(b); rec != nil {

@@ -32,7 +32,7 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	destruction := cmp.Or(last.Destruction, last.ofAll)
 	destroyedAt := destruction.GetAtUs()
 	// An import repeats a destroy at its own time, and marks the version as deleted if a delete came first at the
-	// source. Below GoneLevel, only the sync mark shows that an import did the destroy, and a later change of labels
+	// source. Below format.Gone, only the sync mark shows that an import did the destroy, and a later change of labels
 	// removes the mark. If the mark may have been removed, it is safe to assume an import.
 	mayHaveHadMark := s.GetSyncMark() != "" || last.Imported != nil && s.GetLastSetUs() > destroyedAt
 	byLaterImport := destruction.GetByImport() || mayHaveHadMark && destroyedAt > last.Imported.GetAtUs()

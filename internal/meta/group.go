@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 )
@@ -21,12 +22,12 @@ const (
 func GroupOps(n int) int { return min(MaxGroupOps, maxShards/n) }
 
 // Groupable reports whether a GROUP may have this transaction at a level: it reads and changes only a few rows.
-func (p *Prepare) Groupable(level uint32) bool {
+func (p *Prepare) Groupable(level format.Level) bool {
 	maxChecks := 0
 	switch {
-	case level >= GroupedBatchLevel:
+	case level.Has(format.GroupedBatch):
 		maxChecks = len(p.Keys)
-	case level >= GroupedCheckLevel:
+	case level.Has(format.GroupedCheck):
 		maxChecks = 1
 	}
 	small := len(p.Bytes) <= MaxGroupedPrepare && len(p.Msg.GetChecks()) <= maxChecks
@@ -59,7 +60,7 @@ func CommitRecord(commits []*metapb.Commit) (_ *metapb.Record, taken int) {
 		group.Commits = append(group.Commits,
 			&metapb.GroupCommit{Prepare: c.Prepare, Preimage: c.Preimage, Index: leaf.Index, Path: leaf.Path})
 	}
-	return &metapb.Record{Version: GroupLevel, Body: &metapb.Record_Group{Group: group}}, taken
+	return &metapb.Record{Version: uint32(format.Group.Since()), Body: &metapb.Record_Group{Group: group}}, taken
 }
 
 // sharesTree reports whether all holders of c have signed the same Merkle tree, and other has the same signatures.
@@ -114,7 +115,7 @@ func readGroup(group *metapb.Group, n int, signed func(Root) bool, read func([]b
 			signedRoot = root
 		}
 		ops += len(commit.Keys)
-		if !ok || root != signedRoot || !commit.Groupable(Level) || ops > GroupOps(n) {
+		if !ok || root != signedRoot || !commit.Groupable(format.Newest) || ops > GroupOps(n) {
 			return nil
 		}
 		commits = append(commits, commit)
@@ -132,7 +133,7 @@ func (m *machine) commitsOfRecord(conf Config) []*Commit {
 
 // group applies the COMMITs of a GROUP in order. The record is void if all of them are, or if one could never count.
 func (m *machine) group(conf Config) error {
-	if m.in.Record.GetVersion() < GroupLevel {
+	if !format.Level(m.in.Record.GetVersion()).Has(format.Group) {
 		return m.void(VoidVersion)
 	}
 	commits := m.commitsOfRecord(conf)

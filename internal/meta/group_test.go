@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 )
@@ -72,7 +73,7 @@ func TestChecksInAGroup(t *testing.T) {
 	}
 	for name, eff := range map[string]Effects{
 		"two checks":      group(newWorld(t), 2),
-		"below the level": group(worldAt(t, GroupedCheckLevel-1), 1),
+		"below the level": group(worldAt(t, format.GroupedCheck.Since()-1), 1),
 	} {
 		if eff.Void != VoidMalformed || decided(eff) > 0 {
 			t.Errorf("%s: %+v", name, eff)
@@ -102,7 +103,7 @@ func TestACheckOfTheShareSet(t *testing.T) {
 	for name, eff := range map[string]Effects{
 		"empty":           alone(w, 2, []byte{}),
 		"of no version":   alone(w, 0, setOf(winner)),
-		"below the level": alone(worldAt(t, ShareSetCheckLevel-1), 1, setOf(winner)),
+		"below the level": alone(worldAt(t, format.ShareSetCheck.Since()-1), 1, setOf(winner)),
 	} {
 		if eff.Void != VoidMalformed {
 			t.Errorf("%s: %+v", name, eff)
@@ -179,7 +180,7 @@ func TestLargestGroupFitsATransaction(t *testing.T) {
 	}
 }
 
-// Nodes below GroupLevel find an unknown field in such a record, and all nodes must decide alike.
+// Nodes below format.Group find an unknown field in such a record, and all nodes must decide alike.
 func TestGroupBeforeAnotherBodyIsUnreadable(t *testing.T) {
 	encode := func(rec *metapb.Record) []byte {
 		b, err := Encode(rec)

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -54,7 +55,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
 	}
-	if c.Level >= storeIDLevel && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // the zero id stands for no store, and anybody can sign for it
+	if c.Level.Has(format.NoZeroStore) && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // the zero id stands for no store, and anybody can sign for it
 		return m.void(VoidMalformed)
 	}
 	member := slices.Index(c.Members, dsv.NodeID(j.GetNode()))

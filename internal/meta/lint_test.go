@@ -26,7 +26,7 @@ func TestMachineIsPure(t *testing.T) {
 	t.Run("uses", func(t *testing.T) { pureUses(t, self) })
 	t.Run("order", func(t *testing.T) { pureOrder(t, self) })
 	t.Run("attachment", func(t *testing.T) {
-		attachment := load(t, filepath.Join("..", "attachment"), rootPath+"/internal/protocol/attachment")
+		attachment := load(t, filepath.Join("..", "protocol", "attachment"), rootPath+"/internal/protocol/attachment")
 		pureImports(t, attachment)
 		pureUses(t, attachment)
 		pureOrder(t, attachment)
@@ -93,7 +93,7 @@ func pureImports(t *testing.T, self source) {
 		"bytes", "cmp", "crypto/ed25519", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "strings", "unicode/utf8",
 		"google.golang.org/protobuf/encoding/protowire",
 		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/base/lists", rootPath + "/internal/meta/metapb", rootPath + "/internal/protocol/proof", rootPath + "/internal/store",
-		rootPath + "/internal/protocol/attachment",
+		rootPath + "/internal/protocol/attachment", rootPath + "/internal/format",
 	}
 	for _, f := range self.files {
 		for _, imp := range f.Imports {

@@ -15,8 +15,8 @@ import (
 // End-to-end clients of release 0.4 copy it into their PREPAREs, which they would not do with a field of its own.
 const keepAll = 1<<32 - 1
 
-// NeedsLockLevel reports whether the PREPARE is void below LockLevel.
-func (p *Prepare) NeedsLockLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), changesLock) }
+// needsLock reports whether the PREPARE is void below format.Locks.
+func (p *Prepare) needsLock() bool { return slices.ContainsFunc(p.Msg.GetOps(), changesLock) }
 
 func changesLock(op *metapb.Op) bool {
 	c := op.GetOptions().GetMetadata()

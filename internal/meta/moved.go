@@ -45,7 +45,7 @@ func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 
 // validMove reports whether an operation's moved_to, if any, is valid. A move must be the only operation, because a
 // full batch has no room for a second name in each row. It must have if_unchanged_since, which makes it void below
-// IfUnchangedLevel.
+// format.IfUnchanged.
 func (p *Prepare) validMove(op *metapb.Op) bool {
 	to := op.GetOptions().GetMovedTo()
 	if to == nil {

@@ -12,7 +12,7 @@ import (
 const MaxLabeledOps = dsv.MaxLabeledOps
 
 // MaxNamedInBatch replaces MaxDestroyed for a transaction with several operations, of which one has a kind, options or
-// a key that needs OptionsLevel. Such operations write more, and everything must fit one transaction of the store.
+// a key that needs format.Options. Such operations write more, and everything must fit one transaction of the store.
 const MaxNamedInBatch = 256
 
 // maxFlaggedShards bounds the versions that one transaction deletes or undeletes by name, times n. Their rows are
@@ -31,15 +31,15 @@ func (p *Prepare) flaggedVersions() (count int) {
 	return count
 }
 
-// NeedsOptionsLevel reports whether the PREPARE is void below OptionsLevel.
-func (p *Prepare) NeedsOptionsLevel() bool {
+// needsOptions reports whether the PREPARE is void below format.Options.
+func (p *Prepare) needsOptions() bool {
 	newFields := p.Msg.GetInherited() != nil || p.Msg.GetCallerName() != ""
 	newNames := p.NS.Extended() || slices.ContainsFunc(p.Checks, dsv.Key.Extended)
 	return newFields || newNames || p.hasNewOp()
 }
 
-// NeedsDueLevel reports whether the PREPARE is void below DueLevel.
-func (p *Prepare) NeedsDueLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasDue) }
+// needsDue reports whether the PREPARE is void below format.Due.
+func (p *Prepare) needsDue() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasDue) }
 
 func hasDue(op *metapb.Op) bool { return op.GetOptions() != nil && op.GetOptions().DueUs != nil }
 

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -64,19 +65,19 @@ func (p *Prepare) Void(c Config) string {
 		return p.void
 	case PartitionOf(p.NS, c.Partitions) != p.Tx.Partition:
 		return VoidPartition
-	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < ChecksLevel:
+	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && !c.Level.Has(format.Checks):
 		return VoidOps
-	case c.Level < OptionsLevel && p.NeedsOptionsLevel(), c.Level < DueLevel && p.NeedsDueLevel():
+	case !c.Level.Has(format.Options) && p.needsOptions(), !c.Level.Has(format.Due) && p.needsDue():
 		return VoidMalformed
-	case c.Level < IfUnchangedLevel && p.NeedsIfUnchangedLevel(), c.Level < IfUnchangedAnyLevel && p.NeedsIfUnchangedAnyLevel():
+	case !c.Level.Has(format.IfUnchanged) && p.needsIfUnchanged(), !c.Level.Has(format.IfUnchangedAny) && p.needsIfUnchangedAny():
 		return VoidMalformed
-	case c.Level < LockLevel && p.NeedsLockLevel(), !validInherited(p.Msg.GetInherited()):
+	case !c.Level.Has(format.Locks) && p.needsLock(), !validInherited(p.Msg.GetInherited()):
 		return VoidMalformed
-	case c.Level < ExposureLevel && p.NeedsExposureLevel(), c.Level < LimitsSyncLevel && p.NeedsLimitsSyncLevel():
+	case !c.Level.Has(format.Exposure) && p.needsExposure(), !c.Level.Has(format.LimitsSync) && p.needsLimitsSync():
 		return VoidMalformed
-	case c.Level < ShareSetCheckLevel && slices.ContainsFunc(p.Msg.GetChecks(), namesShareSet):
+	case !c.Level.Has(format.ShareSetCheck) && slices.ContainsFunc(p.Msg.GetChecks(), namesShareSet):
 		return VoidMalformed
-	case p.NeedsSyncLevel() && (c.Level < SyncLevel || len(p.Keys) > dsv.MaxSyncOps):
+	case p.needsSync() && (!c.Level.Has(format.Sync) || len(p.Keys) > dsv.MaxSyncOps):
 		return VoidMalformed
 	case p.flaggedVersions()*c.Q.N > maxFlaggedShards:
 		return VoidFlagged
@@ -85,19 +86,19 @@ func (p *Prepare) Void(c Config) string {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
-		if op.GetKind() == metapb.OpKind_SET_MOUNT && (c.Level < MountLevel || MountHome(MountPath(op)) != p.NS) {
+		if op.GetKind() == metapb.OpKind_SET_MOUNT && (!c.Level.Has(format.Mounts) || MountHome(MountPath(op)) != p.NS) {
 			return VoidMalformed
 		}
-		if hasPlainValues(op) && c.Level < PlainValuesLevel {
+		if hasPlainValues(op) && !c.Level.Has(format.PlainValues) {
 			return VoidMalformed
 		}
-		if needsRenewLevel(op) && c.Level < RenewLevel {
+		if needsRenew(op) && !c.Level.Has(format.Renew) {
 			return VoidMalformed
 		}
-		if hasIfPlain(op) && c.Level < IfPlainLevel {
+		if hasIfPlain(op) && !c.Level.Has(format.IfPlain) {
 			return VoidMalformed
 		}
-		if op.KnownVersion != nil && (c.Level < OvertakenLevel || !Destroys(op.GetKind())) {
+		if op.KnownVersion != nil && (!c.Level.Has(format.Overtaken) || !Destroys(op.GetKind())) {
 			return VoidMalformed
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // maxProtectedBytes bounds all protected prefixes together, since reports and backups carry every CONFIG.
@@ -28,7 +29,7 @@ func CheckProtected(prefixes dsv.Protected) error {
 
 // validProtected reports whether the protected prefixes are well-formed, and in their shortest sorted form.
 func (c Config) validProtected() bool {
-	if c.Level < ProtectedLevel {
+	if !c.Level.Has(format.Protected) {
 		return len(c.Protected) == 0
 	}
 	return CheckProtected(c.Protected) == nil && slices.Equal(c.Protected, c.Protected.With())

@@ -8,15 +8,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Level is the highest level of records that this version of DSV understands. A record's version
-// is its level, and it counts only after a CONFIG that has this level or a higher one. Until then
-// it is void on every node, whether or not the node understands it. See doc.go.
-const Level = 9
-
-// ErrTooOld stops a node before it applies a CONFIG of a level above Level.
+// ErrTooOld stops a node before it applies a CONFIG of a level above format.Newest.
 var ErrTooOld = errors.New("this version of DSV is too old")
 
 // MaxRecord is the greatest length of an encoded record in bytes. Kafka's default limit is
@@ -29,13 +25,13 @@ var ErrRecord = errors.New("meta: not a record")
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
 // Decode reads a record. It returns nil for anything that is not a record of a level
-// up to Level, has unknown fields, or is longer than MaxRecord. A nil record is void.
+// up to format.Newest, has unknown fields, or is longer than MaxRecord. A nil record is void.
 func Decode(body []byte) *metapb.Record {
 	rec := new(metapb.Record)
 	if len(body) > MaxRecord || !unmarshalKnown(body, rec) {
 		return nil
 	}
-	if v := rec.GetVersion(); v < FirstLevel || v > Level || v > FirstLevel && rec.GetConfig() != nil { // every version must read a CONFIG alike
+	if v := format.Level(rec.GetVersion()); !v.Includes(format.First) || !v.IsKnown() || v != format.First && rec.GetConfig() != nil { // every version must read a CONFIG alike
 		return nil
 	}
 	if rec.GetBody() == nil {
@@ -71,7 +67,7 @@ func Encode(rec *metapb.Record) ([]byte, error) {
 	if rec.GetBody() == nil {
 		return nil, fmt.Errorf("%w: no body", ErrRecord)
 	}
-	rec.Version = max(rec.Version, FirstLevel)
+	rec.Version = max(rec.Version, format.First)
 	b, err := deterministic.Marshal(rec)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRecord, err)

@@ -3,6 +3,7 @@ package meta
 import (
 	"cmp"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -26,7 +27,7 @@ func (m *machine) renew(s *opState, res *metapb.OpResult) error {
 	v.row.ExpiresUs, v.row.DueUs = s.renewedDates(v.row, now)
 	row.ExpiresUs = v.row.GetExpiresUs()
 	row.DueUs = v.row.GetDueUs()
-	s.reportKept(res, RenewLevel)
+	s.reportKept(res, format.Renew.Since())
 	return m.put(v.key, v.old, v.row)
 }
 
@@ -44,8 +45,8 @@ func (s *opState) renewedDates(old *metapb.VersionRow, now int64) (expires, due 
 	return expires, cmp.Or(given, old.GetDueUs())
 }
 
-// needsRenewLevel reports whether an operation stores a value again, and so takes dates from the live version.
-func needsRenewLevel(op *metapb.Op) bool {
+// needsRenew reports whether an operation stores a value again, and so takes dates from the live version.
+func needsRenew(op *metapb.Op) bool {
 	return op.GetKind() == metapb.OpKind_RENEW || op.InheritsDates != nil
 }
 
@@ -58,11 +59,11 @@ func validRenewal(op *metapb.Op) bool {
 }
 
 // reportKept completes the result of a KEEP or RENEW.
-func (s *opState) reportKept(res *metapb.OpResult, level uint32) {
+func (s *opState) reportKept(res *metapb.OpResult, level format.Level) {
 	res.Kind = s.op.GetRequestedKind()
 	res.Version = s.op.GetKeptVersion()
 	res.Unchanged = true
-	if row := s.secret.row; level >= RenewLevel && res.Version == row.GetLastVersion() {
+	if row := s.secret.row; level.Has(format.Renew) && res.Version == row.GetLastVersion() {
 		res.ExpiresUs = row.GetExpiresUs()
 		res.DueUs = row.GetDueUs()
 	}

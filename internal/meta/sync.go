@@ -11,11 +11,11 @@ import (
 // importer has written, so the importer may continue without overwriting anybody's change. The same holds for the
 // limits of a namespace.
 
-// NeedsSyncLevel reports whether the PREPARE is void below SyncLevel.
-func (p *Prepare) NeedsSyncLevel() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasSyncMark) }
+// needsSync reports whether the PREPARE is void below format.Sync.
+func (p *Prepare) needsSync() bool { return slices.ContainsFunc(p.Msg.GetOps(), hasSyncMark) }
 
-// NeedsLimitsSyncLevel reports whether the PREPARE is void below LimitsSyncLevel.
-func (p *Prepare) NeedsLimitsSyncLevel() bool {
+// needsLimitsSync reports whether the PREPARE is void below format.LimitsSync.
+func (p *Prepare) needsLimitsSync() bool {
 	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool { return op.GetKind() == metapb.OpKind_SET_LIMITS && hasSyncMark(op) })
 }
 

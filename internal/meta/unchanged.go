@@ -7,13 +7,13 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// NeedsIfUnchangedLevel reports whether the PREPARE is void below IfUnchangedLevel.
-func (p *Prepare) NeedsIfUnchangedLevel() bool {
+// needsIfUnchanged reports whether the PREPARE is void below format.IfUnchanged.
+func (p *Prepare) needsIfUnchanged() bool {
 	return slices.ContainsFunc(p.Msg.GetOps(), hasIfUnchanged)
 }
 
-// NeedsIfUnchangedAnyLevel reports whether the PREPARE is void below IfUnchangedAnyLevel.
-func (p *Prepare) NeedsIfUnchangedAnyLevel() bool {
+// needsIfUnchangedAny reports whether the PREPARE is void below format.IfUnchangedAny.
+func (p *Prepare) needsIfUnchangedAny() bool {
 	return slices.ContainsFunc(p.Msg.GetOps(), func(op *metapb.Op) bool {
 		k := op.GetKind()
 		return hasIfUnchanged(op) && k != metapb.OpKind_DELETE && k != metapb.OpKind_PURGE && !hasSyncMark(op)

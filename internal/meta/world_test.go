@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -97,10 +98,10 @@ func bareWorld(t testing.TB) *world {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	return worldAt(t, Level)
+	return worldAt(t, format.Newest)
 }
 
-func worldAt(t testing.TB, level uint32) *world {
+func worldAt(t testing.TB, level format.Level) *world {
 	t.Helper()
 	w := bareWorld(t)
 	w.cfg.Level = level

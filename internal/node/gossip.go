@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gossip"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/status"
@@ -24,7 +24,7 @@ func (n *Node) startGossip(ctx context.Context) error {
 		Software:    version.Software(),
 		Bind:        n.cfg.Gossip.Listen,
 		Advertise:   n.cfg.Self().Gossip,
-		Level:       meta.Level,
+		Level:       format.Newest,
 		Sealed:      n.seal.isSet,
 		Waiting:     n.start.waiting,
 		Empty:       n.isEmpty,

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/state"
@@ -93,7 +94,7 @@ func printableLine(s string) string {
 
 // Report returns what this node has applied.
 func (s *Source) Report() (Report, error) {
-	r := Report{Level: meta.Level, Follows: s.Host.Follows()}
+	r := Report{Level: format.Newest, Follows: s.Host.Follows()}
 	if s.Replica != nil {
 		r.InSync = s.Replica.InSync()
 		r.MissingKeepers = s.Replica.MissingKeepers()

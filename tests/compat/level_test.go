@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -68,7 +68,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	})
 	t.Run("extract from backups across the upgrade", across.extract)
 	// The release's own backups are restored in any case, and this set is extracted. So one second cluster is enough.
-	if old.release == release.LatestBelow(meta.Level) || long.Enabled() {
+	if old.release == release.LatestBelow(format.Newest) || long.Enabled() {
 		t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
 	}
 	t.Run("the old dsvctl reads after a change, and keeps no backup that it cannot verify", func(t *testing.T) {
@@ -78,7 +78,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 			s.endToEndCtl(t, old.bin, "", "secret", "get", protectedPrefix+":first") // A client reads CONFIGs of any level.
 		}
 		folder := t.TempDir()
-		if old.release.Level == meta.Level {
+		if old.release.Level == format.Newest {
 			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.CustodianCluster())
 			return
 		}
@@ -127,8 +127,8 @@ func (old *oldCluster) upgradeLog(t *testing.T) {
 	eventually(t, func() error {
 		out, err := s.ctl(t, bin, "", "status")
 		warns := strings.Contains(out, "Upgrade dsvctl everywhere, including the backup jobs")
-		if err == nil && warns != (old.release.Level < meta.Level) {
-			err = fmt.Errorf("at level %d of %d, status names the backup jobs: %v\n%s", old.release.Level, meta.Level, warns, out)
+		if err == nil && warns != (old.release.Level < format.Newest) {
+			err = fmt.Errorf("at level %d of %d, status names the backup jobs: %v\n%s", old.release.Level, format.Newest, warns, out)
 		}
 		return err
 	})
@@ -137,7 +137,7 @@ func (old *oldCluster) upgradeLog(t *testing.T) {
 		c := s.client(t, s.lay.Token(), endpoint)
 		eventually(t, func() error {
 			status, err := c.Status(t.Context())
-			if err == nil && status.Level != meta.Level {
+			if err == nil && status.Level != format.Newest {
 				err = fmt.Errorf("%s has level %d", status.Node, status.Level)
 			}
 			return err

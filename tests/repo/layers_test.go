@@ -55,7 +55,7 @@ var rules = []rule{
 		why:  "the end-to-end client links the protocol, and no other part of a node",
 		from: []string{"client/e2e"},
 		only: []string{
-			".", "client$", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e",
+			".", "client$", "internal/base", "internal/format", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e",
 			"internal/envfile", "internal/access/jwt", "internal/meta", "internal/protocol/request", "internal/shard",
 		},
 	},
@@ -116,7 +116,7 @@ var rules = []rule{
 		why:  "the state machines are deterministic; their own lint_test.go checks which names they use",
 		from: []string{"internal/meta", "internal/access/control"},
 		only: []string{
-			".", "internal/base", "internal/protocol/attachment", "internal/access/auth", "internal/commitlog", "internal/access/control",
+			".", "internal/base", "internal/format", "internal/protocol/attachment", "internal/access/auth", "internal/commitlog", "internal/access/control",
 			"internal/meta", "internal/protocol/proof", "internal/store$",
 		},
 	},

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -137,7 +138,7 @@ func TestARefusedCloseLeavesNothing(t *testing.T) {
 		w.put(0, simPath("K1"), "v")
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()
-		w.must(logadmin.Upgrade(context.Background(), tool, key, func(uint32) error { return nil }))
+		w.must(logadmin.Upgrade(context.Background(), tool, key, func(format.Level) error { return nil }))
 	})
 }
 

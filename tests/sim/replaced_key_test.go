@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
@@ -42,7 +43,7 @@ func (h *trigger) Write(b []byte) (int, error) {
 }
 
 // replaceCompromisedKey replaces the second key, and returns what its attacker does: two records in the control topic of a later log.
-func replaceCompromisedKey(w *world) func(generation int, makeTopics bool, level uint32) {
+func replaceCompromisedKey(w *world) func(generation int, makeTopics bool, level format.Level) {
 	ctx := context.Background()
 	compromised, err := setup.OperatorKey(w.lay.OperatorKey(2))
 	w.must(err)
@@ -56,7 +57,7 @@ func replaceCompromisedKey(w *world) func(generation int, makeTopics bool, level
 	one := new(metapb.Config)
 	w.must(proto.Unmarshal(b, one))
 	first, _ := meta.Accept(meta.Config{}, one)
-	return func(generation int, makeTopics bool, level uint32) {
+	return func(generation int, makeTopics bool, level format.Level) {
 		cfg := w.logConfig("thief", generation)
 		if makeTopics {
 			w.must(commitlog.Init(ctx, cfg))
@@ -76,7 +77,7 @@ func replaceCompromisedKey(w *world) func(generation int, makeTopics bool, level
 
 func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 	long.Only(t)
-	for name, level := range map[string]uint32{"control": meta.Level, "level99": 99} {
+	for name, level := range map[string]format.Level{"control": format.Newest, "level99": 99} {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
 				w.put(0, core.Path("app", "K"), "v")

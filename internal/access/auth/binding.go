@@ -100,7 +100,7 @@ func (b *Binding) fitsSingleRole() bool {
 }
 
 // lifetimeOf returns the lifetime of a stored binding. In the single-role form it ignores the maximum and the period,
-// as nodes below RenewalLevel do.
+// as nodes below format.KeptPasses do.
 func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
 	life := Lifetime{TTL: time.Duration(m.GetTtlS()) * time.Second}
 	var maxSeconds int64

@@ -25,10 +25,6 @@ type Condition struct {
 	ignoresDomainCase bool
 }
 
-// DomainCaseLevel is the format level from which a newly stored binding ignores the letter case of the domain in the
-// email claim. A binding that was stored earlier keeps its meaning.
-const DomainCaseLevel = 6
-
 // BindsEmail reports whether a binding has a condition on the claim email.
 func BindsEmail(m *metapb.Binding) bool {
 	return slices.ContainsFunc(m.GetConditions(), func(c *metapb.Binding_Condition) bool { return isEmail(c.GetClaim()) })

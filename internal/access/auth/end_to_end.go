@@ -7,9 +7,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// EndToEndLevel is the format level from which a token can be end-to-end.
-const EndToEndLevel = 6
-
 // EndToEndText is Text for an end-to-end token. Clients refuse to send it.
 func (t Token) EndToEndText() dsv.Secret { return t.text(dsv.EndToEndPrefix + scheme) }
 
@@ -29,7 +26,7 @@ func TokenKey(m *metapb.Token) []byte {
 }
 
 // isEndToEnd reports whether a token setting is end-to-end. If the setting also has an ordinary key, it is not, because
-// nodes below EndToEndLevel read it that way.
+// nodes below format.EndToEndTokens read it that way.
 func isEndToEnd(m *metapb.Token) bool { return len(m.GetKey()) == 0 && len(m.GetEndToEndKey()) > 0 }
 
 // AllowViaGateway refuses an end-to-end caller, for whom no node may act as a gateway.

@@ -3,14 +3,13 @@ package auth
 import (
 	"slices"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // A GitHub job runs on the default branch, and gets a JWT that says so, even if a stranger has started it with a comment
 // or a pull request. The rule in this file keeps such jobs out. All nodes that endorse a login must decide alike, so
 // changing it needs a new format level.
-
-// EventLevel is the format level from which a binding admits only the events of insiderEvents and those that it names.
-const EventLevel = 9
 
 // EventClaim is the claim with the event that has started a GitHub job.
 const EventClaim = "event_name"
@@ -32,12 +31,12 @@ func MatchesInsiderEvent(pattern string) bool {
 
 // UnnamedEvent returns the event of a JWT if strangers can trigger it and the binding does not name it. A wildcard names
 // no event.
-func (b *Binding) UnnamedEvent(claims map[string]any, level uint32) (event string, found bool) {
+func (b *Binding) UnnamedEvent(claims map[string]any, level format.Level) (event string, found bool) {
 	return b.firstUnnamed(ClaimValues(claims, EventClaim), level)
 }
 
-func (b *Binding) firstUnnamed(events []string, level uint32) (event string, found bool) {
-	if level < EventLevel {
+func (b *Binding) firstUnnamed(events []string, level format.Level) (event string, found bool) {
+	if !level.Has(format.Events) {
 		return "", false
 	}
 	for _, event := range events {

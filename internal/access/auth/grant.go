@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -121,15 +122,15 @@ func (g Grant) Validate() error {
 }
 
 // SupportedAt reports whether a grant uses only features that the given format level has.
-func (g Grant) SupportedAt(level uint32) bool {
-	if g.EndToEnd && level < EndToEndLevel {
+func (g Grant) SupportedAt(level format.Level) bool {
+	if g.EndToEnd && !level.Has(format.EndToEndTokens) {
 		return false
 	}
 	if len(g.Roles) > 1 {
-		return level >= SeveralRolesLevel
+		return level.Has(format.SeveralRoles)
 	}
 	if len(g.Roles) == 1 {
-		return level >= PolicyLevel
+		return level.Has(format.Policy)
 	}
 	return VerbsAt(level).Has(g.Verbs)
 }
@@ -182,7 +183,7 @@ func FromProto(m *metapb.Token) (Grant, error) {
 }
 
 // TokenRoles returns the roles of a token setting. It returns none if the setting also has prefixes or verbs, because
-// nodes below PolicyLevel read it that way.
+// nodes below format.Policy read it that way.
 func TokenRoles(m *metapb.Token) []RoleRef {
 	if len(m.GetPrefixes())+len(m.GetVerbs()) > 0 {
 		return nil

@@ -10,12 +10,6 @@ import (
 // A gateway that has seen a JWT can log in with it. The rules in this file keep the JWTs of end-to-end issuers from
 // ever being sent to a gateway. Nodes use them when they apply the log, so changing them needs a new format level.
 
-// EndToEndLoginLevel is the format level from which an issuer can be end-to-end.
-const EndToEndLoginLevel = 7
-
-// ErrEndToEndLoginLevel refuses an end-to-end issuer or login below EndToEndLoginLevel.
-var ErrEndToEndLoginLevel = dsv.Invalid("", "end-to-end logins need format level 7: upgrade all nodes, then run dsvctl log upgrade")
-
 // ErrOrdinaryAudience refuses an end-to-end issuer with the audience of a cluster.
 var ErrOrdinaryAudience = dsv.Invalid("audience", "is that of ordinary logins, whose JWTs the nodes see: use another, such as "+dsv.EndToEndAudience)
 

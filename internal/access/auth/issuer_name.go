@@ -4,10 +4,8 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 )
-
-// NestedIssuerLevel is the format level from which the name of an issuer can have slashes.
-const NestedIssuerLevel = 6
 
 // checkIssuerName accepts plain names joined by slashes, as Vault's mounts for logins have them.
 func checkIssuerName(field, name string) error {
@@ -23,11 +21,11 @@ func checkIssuerName(field, name string) error {
 }
 
 // CheckIssuerAt refuses the name of an issuer that nodes at the given format level would not accept.
-func CheckIssuerAt(level uint32, name string) error {
-	if level < NestedIssuerLevel && strings.Contains(name, "/") {
-		return dsv.Invalid("name", "has a slash, which needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
+func CheckIssuerAt(level format.Level, name string) error {
+	if !strings.Contains(name, "/") {
+		return nil
 	}
-	return nil
+	return level.Require(format.NestedIssuers, "name")
 }
 
 // BindingPath returns the name of a binding that is unique in the cluster: ISSUER/NAME. If the issuer has a slash and

@@ -3,6 +3,8 @@ package auth
 import (
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/format"
 )
 
 func TestABindingPathHasOneReading(t *testing.T) {
@@ -22,7 +24,7 @@ func TestIssuersWithSlashes(t *testing.T) {
 			t.Errorf("%q is accepted", name)
 		}
 	}
-	if CheckIssuerAt(NestedIssuerLevel-1, "a/b") == nil || CheckIssuerAt(NestedIssuerLevel, "a/b") != nil {
+	if CheckIssuerAt(format.NestedIssuers.Since()-1, "a/b") == nil || CheckIssuerAt(format.NestedIssuers.Since(), "a/b") != nil {
 		t.Error("a slash does not depend on the level")
 	}
 	if nameLogoutID("a/b", "c") == nameLogoutID("a", "b/c") {

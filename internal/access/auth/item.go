@@ -19,9 +19,6 @@ const (
 	BindingType = "binding"
 )
 
-// PolicyLevel is the format level from which roles, issuers, bindings and the verbs audit and import are supported.
-const PolicyLevel = 4
-
 const maxItemName = 64
 
 // Item is what roles, issuers and bindings have in common.

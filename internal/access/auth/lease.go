@@ -9,9 +9,6 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 )
 
-// RenewalLevel is the format level from which tokens can be renewed, and passes survive a binding that widens.
-const RenewalLevel = 6
-
 const (
 	// DefaultChildMax is how long renewals extend a child that is neither periodic nor given a maximum.
 	DefaultChildMax = 32 * 24 * time.Hour

@@ -17,9 +17,6 @@ import (
 // LogoutType is the type of the settings by which an admin revokes logins. Their value is a metapb.Logout.
 const LogoutType = "logout"
 
-// LogoutLevel is the format level from which logouts count.
-const LogoutLevel = 6
-
 // The lengths of a logout's id. The id of an accessor's logout is that accessor, and a name's is a hash.
 const (
 	accessorSize     = 24

@@ -8,9 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// PatternLevel is the format level from which a rule can have more than a plain prefix.
-const PatternLevel = 6
-
 // Pattern says which secrets a rule is about. The zero Pattern covers nothing.
 //
 //	shop                   all secrets in and below a namespace

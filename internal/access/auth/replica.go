@@ -4,10 +4,8 @@ import (
 	"encoding/hex"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/format"
 )
-
-// ReplicaLevel is the format level from which a pass names its replica.
-const ReplicaLevel = 8
 
 // replicaClaims tell apart the programs that log in under one name. The first one that a JWT has counts.
 var replicaClaims = []string{
@@ -73,10 +71,10 @@ func (a Admission) isReplica() bool {
 }
 
 // SetReplica names the replica, if the format level allows that and the bindings leave room for it.
-func (p *Pass) SetReplica(replica string, level uint32) {
+func (p *Pass) SetReplica(replica string, level format.Level) {
 	admissions := p.Admissions()
 	hasRoom := len(admissions) < MaxBindings && admissions[len(admissions)-1].BindingID < replicaBindingID
-	if hasRoom && level >= ReplicaLevel {
+	if hasRoom && level.Has(format.Replicas) {
 		p.Replica = replica
 	}
 }

@@ -3,6 +3,8 @@ package auth
 import (
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/format"
 )
 
 func TestReplicaOf(t *testing.T) {
@@ -39,10 +41,10 @@ func TestAReplicaChangesNoCaller(t *testing.T) {
 	const id = "0123456789abcdef"
 	plain := Pass{BindingID: id, RoleID: id, Name: "name", ExpiresMicros: 1}
 	pass := plain
-	if pass.SetReplica("web-0", ReplicaLevel-1); pass.Replica != "" {
+	if pass.SetReplica("web-0", format.Replicas.Since()-1); pass.Replica != "" {
 		t.Fatal("nodes of the level before cannot read a replica")
 	}
-	pass.SetReplica("web-0", ReplicaLevel)
+	pass.SetReplica("web-0", format.Replicas.Since())
 	parsed, err := ParsePass(pass.Bytes())
 	if err != nil || parsed.Replica != "web-0" || len(parsed.Admissions()) != 1 || parsed.CallerID() != plain.CallerID() {
 		t.Fatalf("got %+v, %v", parsed, err)
@@ -52,7 +54,7 @@ func TestAReplicaChangesNoCaller(t *testing.T) {
 	for digit := range MaxBindings - 1 {
 		full.Others = append(full.Others, Admission{BindingID: string(rune('1'+digit)) + id[1:], Revision: 1})
 	}
-	full.SetReplica("web-0", ReplicaLevel)
+	full.SetReplica("web-0", format.Replicas.Since())
 	if _, err := ParsePass(full.Bytes()); err != nil {
 		t.Errorf("a pass with the most bindings: %v", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -88,16 +89,15 @@ func parseRule(i int, text string, verbNames []string) (Rule, error) {
 }
 
 // CheckRulesAt refuses a role with a rule that nodes at the given format level cannot read. It accepts all other items.
-func CheckRulesAt(level uint32, m *metapb.PolicyItem) error {
-	i := slices.IndexFunc(m.GetRole().GetRules(), func(r *metapb.Role_Rule) bool {
+func CheckRulesAt(level format.Level, m *metapb.PolicyItem) error {
+	isPattern := func(r *metapb.Role_Rule) bool {
 		_, err := ParsePrefix(r.GetPrefix())
 		return err != nil
-	})
-	if i < 0 || level >= PatternLevel {
+	}
+	if !slices.ContainsFunc(m.GetRole().GetRules(), isPattern) {
 		return nil
 	}
-	return dsv.Invalid("rules", fmt.Sprintf("have a key, a wildcard, a variable or an exception in rule %d, which needs format level %d: "+
-		"upgrade all nodes, then run dsvctl log upgrade", i+1, PatternLevel))
+	return level.Require(format.Patterns, "rules")
 }
 
 // Describe returns the role as the API shows it.

@@ -12,10 +12,6 @@ import (
 // MaxRoles is the most roles of one token or binding.
 const MaxRoles = 16
 
-// SeveralRolesLevel is the format level from which a token or a binding can have several roles, a binding variables,
-// and a pass several bindings.
-const SeveralRolesLevel = 6
-
 // RoleRef refers to a role of a token or a binding. It does not match a later role of the same name.
 type RoleRef struct {
 	Name string
@@ -31,7 +27,7 @@ type roleRecord interface {
 }
 
 // RolesOf returns the roles of a metapb.Token or a metapb.Binding. If the single role is set, it ignores the list, as
-// nodes below SeveralRolesLevel do.
+// nodes below format.SeveralRoles do.
 func RolesOf(m roleRecord) []RoleRef {
 	if m.GetRole() != "" {
 		return []RoleRef{{Name: m.GetRole(), ID: m.GetRoleId()}}

@@ -19,7 +19,7 @@ type Variable struct {
 }
 
 // variablesOf returns the variables of a stored binding. The single-role form has none, because nodes below
-// SeveralRolesLevel ignore them.
+// format.SeveralRoles ignore them.
 func variablesOf(m *metapb.Binding) []Variable {
 	if m.GetRole() != "" {
 		return nil

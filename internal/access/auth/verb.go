@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -46,25 +47,18 @@ const (
 	SecretVerbs = AllVerbs &^ (Observe | Audit)
 )
 
-const (
-	// BackupLevel is the format level from which a token can have the verb Backup.
-	BackupLevel = 5
-	// ManageLevel is the level from which a token can have the verb Manage, and a role or a binding a name with a prefix.
-	ManageLevel = 6
-)
-
 // SignsOnly reports whether a token with these verbs only signs, and so must never be sent to a node.
 func (v Verb) SignsOnly() bool { return v&SigningVerbs != 0 }
 
 // VerbsAt returns the verbs that a new token can have at a format level.
-func VerbsAt(level uint32) Verb {
-	if level < PolicyLevel {
+func VerbsAt(level format.Level) Verb {
+	if !level.Has(format.Policy) {
 		return (AllVerbs | Admin) &^ (Audit | Import)
 	}
-	if level < BackupLevel {
+	if !level.Has(format.Backup) {
 		return AllVerbs | Admin
 	}
-	if level < ManageLevel {
+	if !level.Has(format.Manage) {
 		return AllVerbs | Admin | Backup
 	}
 	return AllVerbs | SigningVerbs

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // Widens reports whether the row of a binding admits or gives more than its last one, and nothing less. The passes from
 // the revision oldest on survive such an update. Nodes use this rule when they apply the log, so changing it needs a
 // new format level.
-func Widens(row, last *metapb.PolicyItem, issuerKind string, level uint32) (oldest uint64, widens bool) {
+func Widens(row, last *metapb.PolicyItem, issuerKind string, level format.Level) (oldest uint64, widens bool) {
 	after, err := parseBinding(row)
 	if err != nil {
 		return 0, false
@@ -24,7 +25,7 @@ func Widens(row, last *metapb.PolicyItem, issuerKind string, level uint32) (olde
 }
 
 // includes reports whether b admits every JWT that other does, as the same caller, with no fewer roles and for no less time.
-func (b *Binding) includes(other *Binding, issuer *Issuer, level uint32) bool {
+func (b *Binding) includes(other *Binding, issuer *Issuer, level format.Level) bool {
 	isStricter := func(c Condition) bool {
 		return !slices.ContainsFunc(other.Conditions, func(o Condition) bool {
 			return o.Claim == c.Claim && containsAll(c.Values, o.Values)

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -61,7 +62,7 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 		return err
 	}
 	setting := m.GetSetting()
-	if setting == nil || m.GetVersion() > max(conf.Level, meta.FirstLevel) {
+	if setting == nil || !max(conf.Level, format.First).Includes(format.Level(m.GetVersion())) {
 		return nil
 	}
 	if rec.Offset/dsv.LogPlaces > int64(conf.Generation) {
@@ -94,16 +95,16 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 }
 
 // revoke replaces a token, which need not exist, by a tombstone. level is that of the active CONFIG.
-func (s *step) revoke(id string, level uint32) error {
+func (s *step) revoke(id string, level format.Level) error {
 	active, err := activeTokens.Get(s.tx, id)
 	if err != nil {
 		return err
 	}
 	tombstone := &metapb.Token{Id: id, CreatedUs: active.GetCreatedUs()}
-	if level >= meta.RevokedNamesLevel {
+	if level.Has(format.RevokedNames) {
 		tombstone.Name = active.GetName()
 	}
-	if level >= meta.RevokedKeysLevel { // The key proves that a later request was made with this very token.
+	if level.Has(format.RevokedKeys) { // The key proves that a later request was made with this very token.
 		tombstone.Key = auth.TokenKey(active)
 	}
 	if err := activeTokens.remove(s, id); err != nil {

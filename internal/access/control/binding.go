@@ -1,21 +1,18 @@
 package control
 
 import (
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-var errSeveralRolesLevel = dsv.Invalid("", "max_ttl, period, nomad_namespace, several roles and variables need level 6: "+
-	"upgrade all nodes, then run dsvctl log upgrade")
-
 // completeBinding sets those fields of a well-formed binding that follow from the rows and the level.
-func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) {
-	if b.GetRole() == "" && level < auth.SeveralRolesLevel {
-		return errSeveralRolesLevel
+func completeBinding(tx store.Txn, level format.Level, b *metapb.Binding) (err error) {
+	if b.GetRole() == "" && !level.Has(format.SeveralRoles) {
+		return errLevel
 	}
-	if level >= auth.DomainCaseLevel {
+	if level.Has(format.DomainCase) {
 		b.IgnoresDomainCase = auth.BindsEmail(b)
 	}
 	if b.IssuerId, err = idOfName(tx, issuers, b.GetIssuer()); err != nil {
@@ -25,7 +22,7 @@ func completeBinding(tx store.Txn, level uint32, b *metapb.Binding) (err error) 
 }
 
 // keepPasses records in a complete binding the oldest revision whose passes stay valid. last is nil for a new binding.
-func keepPasses(tx store.Txn, level uint32, item, last *metapb.PolicyItem) error {
+func keepPasses(tx store.Txn, level format.Level, item, last *metapb.PolicyItem) error {
 	b := item.GetBinding()
 	b.OldestRevision = 0
 	if last == nil {

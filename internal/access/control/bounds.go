@@ -11,9 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-var errManageLevel = dsv.Invalid("", "the manage right and names like shop:deploy need level 6: "+
-	"upgrade all nodes, then run dsvctl log upgrade")
-
 // checkBounds refuses a setting that a prefix admin may not sign. Both what the setting would store and what it would
 // replace must belong to the prefix. [auth.ParseItem] ensures that such a role or binding grants nothing outside it.
 func checkBounds(tx store.Txn, prefix auth.Prefix, s *metapb.Setting) error {

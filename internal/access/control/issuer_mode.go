@@ -4,20 +4,21 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // checkIssuerMode refuses a well-formed issuer that changes its end-to-end mode, or that would make a stored binding
 // invalid.
-func checkIssuerMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error {
+func checkIssuerMode(tx store.Txn, level format.Level, item *metapb.PolicyItem) error {
 	parsed, err := issuers.parse(item)
 	if err != nil {
 		return err
 	}
 	next := parsed.(*auth.Issuer)
-	if next.EndToEnd && level < auth.EndToEndLoginLevel {
-		return auth.ErrEndToEndLoginLevel
+	if next.EndToEnd && !level.Has(format.EndToEndIssuers) {
+		return errLevel
 	}
 	all, err := parsedItems[*auth.Issuer](tx, issuers)
 	if err != nil {
@@ -41,8 +42,8 @@ func checkIssuerMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error 
 }
 
 // checkBindingMode refuses a complete binding that is incompatible with the stored issuers.
-func checkBindingMode(tx store.Txn, level uint32, item *metapb.PolicyItem) error {
-	if level < auth.EndToEndLoginLevel {
+func checkBindingMode(tx store.Txn, level format.Level, item *metapb.PolicyItem) error {
+	if !level.Has(format.EndToEndIssuers) {
 		return nil
 	}
 	parsed, err := bindings.parse(item)

@@ -17,7 +17,7 @@ const module = "github.com/dsvault/dsv"
 // purePackages may be used freely. Package meta has a guard of its own.
 var purePackages = []string{
 	"bytes", "crypto/sha256", "crypto/subtle", "encoding/binary", "encoding/hex", "errors", "slices", "strings",
-	"google.golang.org/protobuf/proto", module + "/internal/meta", module + "/internal/meta/metapb",
+	"google.golang.org/protobuf/proto", module + "/internal/format", module + "/internal/meta", module + "/internal/meta/metapb",
 }
 
 // pureNames lists what may be used of the packages that can also read a clock, draw at random or do I/O.
@@ -30,13 +30,13 @@ var pureNames = map[string][]string{
 	module + "/internal/access/auth": {
 		"Admin", "Backup", "Change", "FromProto", "Grant", "IsID", "NewTokenSet", "Operator", "SigningScope", "VerifySetting", "VerifySettingAny",
 		"TokenKey", "TokenSet", "TokenType",
-		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "PolicyLevel", "RoleType",
-		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "DomainCaseLevel", "RoleNames", "RolesOf", "SeveralRolesLevel",
-		"IsLogoutID", "LogoutLevel", "LogoutType", "ParseLogout", "TargetOf",
-		"Everything", "Manage", "ManageLevel", "OwnerOf", "Prefix",
-		"RenewalLevel", "Widens",
+		"BindingType", "IDPrefix", "IssuerType", "ItemPath", "ItemType", "ParseItem", "RoleType",
+		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "RoleNames", "RolesOf",
+		"IsLogoutID", "LogoutType", "ParseLogout", "TargetOf",
+		"Everything", "Manage", "OwnerOf", "Prefix",
+		"Widens",
 		"CheckAudiences", "ErrOrdinaryAudience",
-		"Binding", "CheckBindingMode", "CheckSameMode", "EndToEndLoginLevel", "ErrEndToEndLoginLevel", "Issuer", "Policy",
+		"Binding", "CheckBindingMode", "CheckSameMode", "Issuer", "Policy",
 	},
 	module + "/internal/access/control/datastore": {"Codec", "Field", "Index", "ItemRows", "NewType", "Set", "Text", "Time", "Type"},
 	module + "/internal/commitlog":                {"Control", "Record"},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -32,7 +33,7 @@ func checkLogoutForm(s *metapb.Setting) error {
 // decideLogout is decide for a logout whose signature is verified. The error for a wrong revision has the right one as
 // its Need, so that an admin needs no second token to look it up.
 func decideLogout(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write func(*step) error, _ error) {
-	if conf.Level < auth.LogoutLevel {
+	if !conf.Level.Has(format.Logouts) {
 		return nil, dsv.Invalid("", "a logout needs level 6: upgrade all nodes, then run dsvctl log upgrade. "+
 			"Until then, dsvctl binding update ends all logins of a binding")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -53,9 +54,6 @@ func itemKindOf(settingType string) *itemKind {
 	return nil
 }
 
-var errPolicyLevel = dsv.Invalid("", "roles, issuers, bindings and the audit and import rights need level 4: "+
-	"upgrade all nodes, then run dsvctl log upgrade")
-
 // validateItem is Validate for a role, an issuer or a binding whose signature is verified. It returns the row to
 // store, or nil for a deletion.
 func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*metapb.PolicyItem, error) {
@@ -67,8 +65,8 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if IsRevocation(s) && last != nil { // Also in a forged backup that has a tombstone for it, or a lower level.
 		return nil, nil
 	}
-	if conf.Level < auth.PolicyLevel {
-		return nil, errPolicyLevel
+	if !conf.Level.Has(format.Policy) {
+		return nil, errLevel
 	}
 	_, deleted, err := deletedItems.Lookup(tx, tombstoneID(s.GetType(), s.GetId()))
 	switch {
@@ -95,8 +93,8 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 			return nil, err
 		}
 	}
-	if conf.Level < auth.ManageLevel && auth.OwnerOf(item.GetName()) != (auth.Prefix{}) {
-		return nil, errManageLevel
+	if !conf.Level.Has(format.Manage) && auth.OwnerOf(item.GetName()) != (auth.Prefix{}) {
+		return nil, errLevel
 	}
 	item.UpdatedUs = at
 	if err := checkPath(tx, k, item, last); err != nil {
@@ -115,7 +113,7 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 		if err := checkBindingMode(tx, conf.Level, item); err != nil {
 			return nil, err
 		}
-		if conf.Level >= auth.RenewalLevel {
+		if conf.Level.Has(format.KeptPasses) {
 			return item, keepPasses(tx, conf.Level, item, last)
 		}
 	}

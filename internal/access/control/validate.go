@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -23,7 +24,12 @@ const (
 	revokeRevision = 2
 )
 
-var errNoToken = dsv.Invalid("value", "is not a token")
+var (
+	errNoToken = dsv.Invalid("value", "is not a token")
+	// errLevel voids a setting that the log's level did not have yet. A caller gets the refusal of
+	// format.Level.CheckWritable first.
+	errLevel = dsv.Invalid("", "this needs a higher format level: run dsvctl log upgrade")
+)
 
 // IsRevocation reports whether a setting revokes a token, or deletes a role, an issuer or a binding.
 func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
@@ -97,12 +103,12 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	if err != nil {
 		return nil, err
 	}
-	if conf.Level < meta.OptionsLevel && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
-		return nil, dsv.Invalid("prefixes", "has a long name or one with %XX, which needs level 4: run dsvctl log upgrade")
+	if !conf.Level.Has(format.Options) && slices.ContainsFunc(created.GetPrefixes(), isExtended) {
+		return nil, errLevel
 	}
 	// An admin who could create admin tokens could always have a new one before the old one is revoked.
 	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
-	if conf.Level >= meta.OperatorAdminsLevel && createsAdmin && s.GetAuthor() != auth.Operator {
+	if conf.Level.Has(format.OperatorAdmins) && createsAdmin && s.GetAuthor() != auth.Operator {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
 			"only an operator key makes an admin token: give --admin-token-file operator-1.key")
 	}
@@ -129,7 +135,7 @@ func validateToken(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) 
 	return created, nil
 }
 
-// isExtended reports whether a prefix is one that nodes below level 4 cannot read.
+// isExtended reports whether a prefix is one that needs format.Options.
 func isExtended(prefix string) bool {
 	ns, err := dsv.ParseNamespace(prefix)
 	return err == nil && ns.Extended()
@@ -156,7 +162,7 @@ func checkForm(s *metapb.Setting) error {
 }
 
 // tokenOf returns the token that a setting would create at the log time at, or nil for a revocation.
-func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.Token, error) {
+func tokenOf(tx store.Txn, level format.Level, s *metapb.Setting, at int64) (*metapb.Token, error) {
 	if IsRevocation(s) {
 		return nil, nil
 	}
@@ -170,20 +176,8 @@ func tokenOf(tx store.Txn, level uint32, s *metapb.Setting, at int64) (*metapb.T
 	if err != nil {
 		return nil, err
 	}
-	if grant.EndToEnd && !grant.SupportedAt(level) {
-		return nil, dsv.Invalid("", "an end-to-end token needs level 6: upgrade all nodes, then run dsvctl log upgrade")
-	}
-	if grant.Verbs == auth.Backup && !grant.SupportedAt(level) {
-		return nil, dsv.Invalid("", "the backup right needs level 5: upgrade all nodes, then run dsvctl log upgrade")
-	}
-	if len(grant.Roles) > 1 && !grant.SupportedAt(level) {
-		return nil, errSeveralRolesLevel
-	}
-	if grant.Verbs == auth.Manage && !grant.SupportedAt(level) {
-		return nil, errManageLevel
-	}
 	if !grant.SupportedAt(level) {
-		return nil, errPolicyLevel
+		return nil, errLevel
 	}
 	if len(grant.Roles) > 0 {
 		if err := findRoles(tx, t.GetRole(), &t.RoleId, t.GetRoles(), &t.RoleIds); err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/logadmin"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -62,8 +63,8 @@ then cannot go back to an older package dsv-kafka either.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    cmdutil.Args(0, 0),
 	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
-		confirm := func(level uint32) error {
-			if level < refusalsLevel {
+		confirm := func(level format.Level) error {
+			if !level.Has(format.Events) || !level.Has(format.SafeReads) {
 				if err := checkRefusals(ctx, a, r, upgrading.IsWaived()); err != nil {
 					return err
 				}

@@ -19,10 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// refusalsLevel is the level from which nodes refuse the reads and logins that findRefusals lists.
-const refusalsLevel = auth.EventLevel
-
-// checkRefusals lists what the nodes of a cluster would begin to refuse at refusalsLevel. Unless isMeant is set, it
+// checkRefusals lists what the nodes of a cluster would begin to refuse under format.Events and format.SafeReads. Unless isMeant is set, it
 // returns an error if there is any, or if it cannot look.
 func checkRefusals(ctx context.Context, a *cmdutil.App, r *setup.Directory, isMeant bool) error {
 	var lines []string

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
@@ -116,7 +116,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 func (o *restoreOptions) checkPackages() error {
 	packages, err := deb.ReadAll(o.packageFiles)
 	for _, p := range packages {
-		if p.Name == deb.DSV && p.Level < meta.Level {
+		if p.Name == deb.DSV && p.Level < format.Newest {
 			return dsv.Invalid("--package", p.Path+" is of an earlier release than this dsvctl: restore with the package of this release. "+
 				"The cluster keeps the format level of its backups, so you can roll back afterwards")
 		}

@@ -24,7 +24,7 @@ func AdmittedJobs(item Item) string {
 }
 
 // GitHubBindingsWithoutEvents returns the bindings that may admit GitHub's jobs, and do not list their events. From
-// [auth.EventLevel] on, they refuse the events that strangers can trigger.
+// [format.Events] on, they refuse the events that strangers can trigger.
 func GitHubBindingsWithoutEvents(items []Item) []string {
 	issuers := IssuersIn(items)
 	return lists.FilterMap(items, func(item Item) (string, bool) {

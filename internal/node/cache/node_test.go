@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -108,7 +109,7 @@ func withNode(t *testing.T, test func(*testing.T, *node)) {
 		public := []byte(n.operator.Public().(ed25519.PublicKey))
 		n.conf = meta.Config{
 			Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1,
-			Level: meta.Level, Operators: [][]byte{public}, MemberKeys: [][]byte{public, public, public},
+			Level: format.Newest, Operators: [][]byte{public}, MemberKeys: [][]byte{public, public, public},
 		}
 		signed, err := n.conf.Sign(n.operator, meta.Config{})
 		must(t, err)

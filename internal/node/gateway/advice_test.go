@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/status"
@@ -98,7 +98,7 @@ func TestAdviceOnASealedMember(t *testing.T) {
 		o := observe(c, 0)
 		o.others[3].Sealed = true
 		waiting := func(kind *health.Kind) status.StartState {
-			return status.StartState{Level: meta.Level, Waiting: kind.ID()}
+			return status.StartState{Level: format.Newest, Waiting: kind.ID()}
 		}
 		for start, phrases := range map[status.StartState][]string{
 			{}:                                  {"n5 is sealed, or still starting", "| Wait"},
@@ -108,8 +108,8 @@ func TestAdviceOnASealedMember(t *testing.T) {
 			waiting(health.RootKeyMissing):      {"waits for its root key", "Start the keepers", "!Wait"},
 			waiting(health.LogLost):             {"cannot finish starting", "!log rebuild", "!Wait"},
 
-			{Level: meta.Level - 1, Waiting: health.Starting.ID()}: {"too old", "!Wait"},
-			{Level: meta.Level, Waiting: "destroy it"}:             {"cannot finish starting", "!destroy"},
+			{Level: format.Newest - 1, Waiting: health.Starting.ID()}: {"too old", "!Wait"},
+			{Level: format.Newest, Waiting: "destroy it"}:             {"cannot finish starting", "!destroy"},
 		} {
 			o.start = start
 			expect(t, o.findings(c.Token), append(phrases, "[member-sealed]")...)
@@ -137,7 +137,7 @@ func TestAdviceOnAMemberThatClaimsLostRecords(t *testing.T) {
 func TestAdviceOnAMemberThatServesWithAnOldVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Level = meta.Level - 1 })
+		c.Nodes[1].Describe.Set(func(i *wire.Info) { i.Level = format.Newest - 1 })
 		expect(t, observe(c, 0).findings(c.Token), "n2 takes no writes: its version of DSV is too old", "Install the version")
 	})
 }

@@ -128,7 +128,7 @@ func (b *snapshotRead) fetch(ctx context.Context, snapshot result) ([]ReadResult
 	readings := make([]repair.ReadResult, len(b.queries)) // The first ones belong to wanted.
 	for i, q := range b.queries {
 		out[i].Position = snapshot.position
-		out[i].Level = sec.partitions.ConfigOf(snapshot.position.Partition).Level
+		out[i].Level = uint32(sec.partitions.ConfigOf(snapshot.position.Partition).Level)
 		out[i].TTLSeconds = sec.limitTTL(b.versions[i])
 		if q.Value && out[i].Err == nil {
 			reading := &readings[len(wanted)]

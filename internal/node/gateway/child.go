@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
@@ -35,7 +34,7 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 	if err != nil {
 		return dsv.Login{}, err
 	}
-	if err := format.Level(lg.partitions.Config().Level).CheckWritable(); err != nil {
+	if err := lg.partitions.Config().Level.CheckWritable(); err != nil {
 		return dsv.Login{}, err
 	}
 	if err := lg.freshness.CheckIsolation(); err != nil {

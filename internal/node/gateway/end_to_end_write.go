@@ -12,7 +12,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/holder"
@@ -103,7 +102,7 @@ func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 	if err := h.server.health.CanWrite(p); err != nil {
 		return err
 	}
-	if err := format.Level(h.server.partitions.ConfigOf(p).Level).CheckWritable(); err != nil {
+	if err := h.server.partitions.ConfigOf(p).Level.CheckWritable(); err != nil {
 		return err
 	}
 	if err := h.server.appender.CatchUpForWrite(ctx, p); err != nil || h.server.log.Healthy() {

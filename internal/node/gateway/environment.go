@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/store"
@@ -39,7 +40,7 @@ func OnEnvironment(ns dsv.Namespace) Access { return OnNamespace(auth.Read|auth.
 // RefusesUnsafeReads reports whether a namespace has reached the level from which nodes refuse to give a program an
 // incomplete environment, a loader variable or a wrapped value.
 func (sec *Secrets) RefusesUnsafeReads(ns dsv.Namespace) bool {
-	return sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level >= meta.SafeReadsLevel
+	return sec.partitions.ConfigOf(sec.partitions.PartitionOf(ns)).Level.Has(format.SafeReads)
 }
 
 // Environment reads all live secrets of a namespace strictly, or fails. It is [Secrets.List] and [Secrets.Read] on one

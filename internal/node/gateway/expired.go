@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/request"
@@ -31,7 +32,7 @@ func (sec *Secrets) refuseRevival(ctx context.Context, s *Session, w *request.Wr
 // expiredVersions returns what request.Write.CheckRevival needs: by operation, the expired version that a create or put
 // would follow, if the caller may read it and no limit would give its successor an expiry.
 func expiredVersions(tx store.Txn, s *Session, w *request.Write, conf *meta.Config) (map[int]uint64, error) {
-	if conf.Level < meta.RenewLevel {
+	if !conf.Level.Has(format.Renew) {
 		return nil, nil
 	}
 	expired := map[int]uint64{}

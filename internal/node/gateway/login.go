@@ -8,7 +8,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -52,7 +51,7 @@ func newLogins(cfg Config, authn *Authenticator) *Logins {
 // result still names issuer, binding and caller, as far as they are known.
 func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
 	defer func() { auditLogin(ctx, "jwt", l, err) }()
-	if err := cmp.Or(lg.health.CanAuthenticate(), format.Level(lg.partitions.Config().Level).CheckWritable()); err != nil {
+	if err := cmp.Or(lg.health.CanAuthenticate(), lg.partitions.Config().Level.CheckWritable()); err != nil {
 		return dsv.Login{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, lg.timeout)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -206,7 +206,7 @@ func TestStatusNamesOtherVersions(t *testing.T) {
 		n := c.Nodes[0]
 		gw := gateway.New(n.GatewayConfig(memberList{{Node: "n2"}, {Node: "n3", Software: "dsv v9"}, {Node: "n4"}, {Node: "n5"}}))
 		s, err := gw.Cluster.Status(ctx, n.Session())
-		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], `n3 runs "dsv v9`) || s.Level != meta.Level || s.Members[2].Level != meta.Level {
+		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], `n3 runs "dsv v9`) || s.Level != format.Newest || s.Members[2].Level != format.Newest {
 			t.Errorf("%s, level %d, %+v, %q, %v", s.State, s.Level, s.Members, s.Why, err)
 		}
 	})

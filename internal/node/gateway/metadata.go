@@ -52,7 +52,7 @@ func (sec *Secrets) readMetadata(
 		return dsv.Metadata{}, err
 	}
 	out.Position = r.position
-	out.Level = sec.partitions.ConfigOf(p).Level
+	out.Level = uint32(sec.partitions.ConfigOf(p).Level)
 	return out, nil
 }
 

@@ -13,12 +13,11 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
-
-var errPlainValuesLevel = dsv.Invalid("plain_values", "needs format level 8: upgrade all nodes, then run dsvctl log upgrade")
 
 // ErrNoMount says that no enabled mount has a path.
 var ErrNoMount = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such mount: see dsvctl mount list")
@@ -140,8 +139,8 @@ func (t *MountTable) setMount(
 			return dsv.Mount{}, err
 		}
 		row, err := update(old)
-		if err == nil && row != nil && row.PlainValues != nil && t.mountLevel(path) < meta.PlainValuesLevel {
-			err = errPlainValuesLevel
+		if err == nil && row != nil && row.PlainValues != nil {
+			err = t.partitions.ConfigOf(t.mountPartition(path)).Level.Require(format.PlainValues, "plain_values")
 		}
 		if err == nil && !proto.Equal(row, old) {
 			row.Revision = old.GetRevision() + 1

@@ -61,11 +61,6 @@ func (t *MountTable) mountPartition(ns dsv.Namespace) dsv.Partition {
 	return t.partitions.PartitionOf(meta.MountHome(ns))
 }
 
-// mountLevel returns the active level of the partition that has the mounts of a namespace.
-func (t *MountTable) mountLevel(ns dsv.Namespace) uint32 {
-	return t.partitions.ConfigOf(t.mountPartition(ns)).Level
-}
-
 // AppliedMount returns the enabled mount in which a namespace lies as far as this node knows, or the zero Mount.
 // It authorizes nobody, and asks no other node.
 func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {

@@ -16,7 +16,7 @@ import (
 
 // tests/compat shows that such a cluster serves what an old release has stored.
 func TestAnOldLevelTakesOnlyRevocationsUntilItIsRaised(t *testing.T) {
-	for level := uint32(format.First); level < format.OldestWritable; level++ {
+	for level := format.Level(format.First); level < format.OldestWritable; level++ {
 		bubble(t, core.Options{Level: level, Partitions: 1}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]
 			c.Token, _ = c.Grant("writer", auth.Read|auth.Create|auth.Update, "") // The lowest levels lack some verbs.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -123,7 +123,7 @@ func TestABatchMakesVersionsOnlyOfNewValues(t *testing.T) {
 }
 
 func TestARenewalNeedsItsLevel(t *testing.T) {
-	bubble(t, core.Options{Level: meta.RenewLevel - 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: format.Renew.Since() - 1}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, TTLSeconds: 60}, "")
 		if w := do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut}, ""); !w.Unchanged {

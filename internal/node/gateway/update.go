@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
@@ -165,7 +166,7 @@ func (u *update) linked(write *request.Write, replaces uint64) *txn.Request {
 	return toRun
 }
 
-func (u *update) level() uint32 {
+func (u *update) level() format.Level {
 	partitions := u.secrets.partitions
 	return partitions.ConfigOf(partitions.PartitionOf(u.req.NS)).Level
 }
@@ -245,7 +246,7 @@ func (u *update) observe(ctx context.Context, index int) (request.Observation, e
 		compare: &comparison{
 			size: shard.PaddedSize(op.Value.Len()),
 			// Without a check, a comparison with an outdated version would go unnoticed, and cost an old version.
-			needsNewest: func() bool { return u.level() < meta.UpdateCheckLevel && u.trims(index) },
+			needsNewest: func() bool { return !u.level().Has(format.UpdateCheck) && u.trims(index) },
 		},
 	}
 	got, err := sec.read(ctx, q)

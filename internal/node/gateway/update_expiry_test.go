@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// Below meta.RenewLevel, only a new version can renew a time to live.
+// Below format.Renew, only a new version can renew a time to live.
 func TestARenewalThatGainsLittleDestroysNoVersion(t *testing.T) {
-	bubble(t, core.Options{Level: meta.RenewLevel - 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: format.Renew.Since() - 1}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		_, err := n.Gateway.Secrets.SetLimits(ctx, n.Session(), path("K").NS, dsv.LimitsChange{TTLSeconds: new(int64(1000))}, gateway.Meta{})
 		c.Must(err)

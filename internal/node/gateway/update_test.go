@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -74,7 +74,7 @@ func TestIdenticalUpdatesAtOnceMakeOneVersion(t *testing.T) {
 
 // A gateway of release 0.5 would answer the repetition of an overtaken update with 412.
 func TestNoUpdateIsOvertakenBelowTheLevelOfChecks(t *testing.T) {
-	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: format.UpdateCheck.Since() - 1}, func(t *testing.T, c *core.Cluster) {
 		var requests []request
 		for i := range 20 {
 			requests = append(requests, withKey(write("K", fmt.Sprint("value ", i/2)), fmt.Sprint(i)))
@@ -92,7 +92,7 @@ func TestNoUpdateIsOvertakenBelowTheLevelOfChecks(t *testing.T) {
 
 // The gateway lags, so at first it finds another value. The undecided put then keeps it from confirming its own.
 func TestAnUpdateWithoutACheckDestroysNoVersionNeedlessly(t *testing.T) {
-	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: format.UpdateCheck.Since() - 1}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		limitVersions(c, 2)
 		c.NoPulls.Store(true)
@@ -110,7 +110,7 @@ func TestAnUpdateWithoutACheckDestroysNoVersionNeedlessly(t *testing.T) {
 
 // All holders that answer lag, so they report the acknowledged put as staged.
 func TestAnUpdateWithoutACheckAmongLaggingHolders(t *testing.T) {
-	bubble(t, core.Options{Level: meta.UpdateCheckLevel - 1}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Level: format.UpdateCheck.Since() - 1}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		limitVersions(c, 2)
 		c.NoPulls.Store(true)

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/gatewayenv"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -32,7 +32,7 @@ func TestANodeRendersFieldsAndEarlierVersions(t *testing.T) {
 }
 
 func TestANodeRendersNoWrappedValue(t *testing.T) {
-	for level, want := range map[uint32]dsv.Kind{meta.SafeReadsLevel - 1: 0, meta.SafeReadsLevel: dsv.KindUnprocessable} {
+	for level, want := range map[format.Level]dsv.Kind{format.SafeReads.Since() - 1: 0, format.SafeReads.Since(): dsv.KindUnprocessable} {
 		bubble(t, core.Options{Level: level}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]
 			op := dsv.Op{Kind: dsv.OpPut, Key: path("PW").Key, Value: dsv.SecretOf([]byte(`{"value":"x"}`)), JSON: true}

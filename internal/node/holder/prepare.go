@@ -7,7 +7,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -70,7 +69,7 @@ func (h *Holder) admit(ctx context.Context, q replica.PrepareRequest, passed []*
 	if q.Msg.GetEpoch() != conf.Epoch {
 		return nil, replica.ErrEpoch
 	}
-	if err := format.Level(conf.Level).CheckWritable(); err != nil {
+	if err := conf.Level.CheckWritable(); err != nil {
 		return nil, err
 	}
 	if err := h.checkProtection(q, conf); err != nil {

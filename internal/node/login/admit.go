@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // maxExplained is how many bindings a refusal names.
@@ -196,7 +197,7 @@ func (a admitted) terms() auth.Terms {
 }
 
 // pass returns the pass that the bindings give for a JWT, at a revision of the settings and a format level.
-func (a admitted) pass(t *jwt.Token, settings uint64, level uint32, key [ed25519.PublicKeySize]byte) *auth.Pass {
+func (a admitted) pass(t *jwt.Token, settings uint64, level format.Level, key [ed25519.PublicKeySize]byte) *auth.Pass {
 	first := a[0]
 	expiry, lease := a.terms().Lifetime().ForPass(time.Now())
 	pass := &auth.Pass{

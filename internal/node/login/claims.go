@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // checkOrigin refuses a JWT that does not claim to come from an issuer.
@@ -40,7 +41,7 @@ type claimsResult struct {
 }
 
 // checkClaims checks a JWT's times and claims against a binding, as of now and at a format level.
-func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time, level uint32) claimsResult {
+func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding, t *jwt.Token, now time.Time, level format.Level) claimsResult {
 	v := claimsResult{faults: t.CheckTimes(now, binding.AgeLimit(issuer))}
 	var err error
 	if v.name, err = binding.Match(t.Claims); err != nil {

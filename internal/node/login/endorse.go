@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
@@ -70,7 +71,7 @@ func (s *Service) termsOf(settings *auth.TokenSet, pass *auth.Pass) (auth.Terms,
 }
 
 // checkPass returns nil if a JWT entitles its bearer to a pass, provided that its issuer has signed it.
-func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time, level uint32) error {
+func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.Token, now time.Time, level format.Level) error {
 	if err := checkOrigin(terms.Issuer, t); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/tests/kit/core"
 	"github.com/dsvault/dsv/tests/kit/issuer"
@@ -38,7 +39,7 @@ func TestABindingMustNameTheEventsOfStrangers(t *testing.T) {
 
 // The member decides by itself, whatever the gateway has checked.
 func TestMembersEndorseTheEventsOfStrangersOnlyBelowTheirLevel(t *testing.T) {
-	for level, want := range map[uint32]dsv.Code{auth.EventLevel - 1: "", auth.EventLevel: dsv.ReasonClaim} {
+	for level, want := range map[format.Level]dsv.Code{format.Events.Since() - 1: "", format.Events.Since(): dsv.ReasonClaim} {
 		withWorldOptions(t, core.Options{Partitions: 2, Level: level}, func(t *testing.T, w *world) {
 			text := w.jobOf("pull_request_target")
 			w.wantReason("a login", w.try(text), want)

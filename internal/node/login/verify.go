@@ -154,7 +154,7 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if now >= chain.HardExpiresMicros() || len(chain.Endorsements) > s.member.Quorum.K+auth.SpareEndorsements {
 		return nil, errInvalidToken
 	}
-	if chain.Pass != nil && chain.Pass.Replica != "" && !format.Level(s.partitions.Config().Level).Has(format.Replicas) {
+	if chain.Pass != nil && chain.Pass.Replica != "" && !s.partitions.Config().Level.Has(format.Replicas) {
 		return nil, errLevelTooLow
 	}
 	restore, err := s.lastRestore()

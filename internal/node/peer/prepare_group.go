@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -122,7 +123,7 @@ func (p *Peers) readGroup(
 			return nil, errMessage
 		}
 		prepare, err := local.Partitions.DecodePrepare(m.Prepare)
-		if err == nil && prepare.Groupable(meta.Level) && local.Holder.AuthorizePrepare(sleep.Canceled, prepare, m.Proof) == nil {
+		if err == nil && prepare.Groupable(format.Newest) && local.Holder.AuthorizePrepare(sleep.Canceled, prepare, m.Proof) == nil {
 			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -149,7 +150,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "the log has a record of a later version",
 			enter: func(c *core.Cluster, _ *core.Node) {
-				appendConfig(c, func(next *meta.Config) { next.Level, next.Software = meta.Level+1, "dsv v9" }, 0)
+				appendConfig(c, func(next *meta.Config) { next.Level, next.Software = format.Newest+1, "dsv v9" }, 0)
 			},
 			want: "write0=not_ready write1=not_ready apply=not_ready room=not_ready stalled",
 		},

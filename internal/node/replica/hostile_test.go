@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
@@ -331,7 +332,7 @@ func FuzzApply(f *testing.F) {
 
 // What only a later version understands is void until an operator allows it, also for those who know it.
 func TestSettingOfAHigherLevel(t *testing.T) {
-	for version, want := range map[uint32]int{1: 1, meta.Level + 1: 0} {
+	for version, want := range map[uint32]int{1: 1, format.Newest + 1: 0} {
 		r := newReader(t)
 		if err := r.record(commitlog.Control, r.first); err != nil {
 			t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -78,7 +79,7 @@ func (ps *Partitions) DecodePrepare(b []byte) (*meta.Prepare, error) {
 		return nil, refuse(meta.VoidOps)
 	}
 	p := meta.DecodePrepare(b)
-	if void := p.Void(meta.Config{Q: ps.env.quorum, Partitions: ps.Count(), Level: meta.Level}); void != "" {
+	if void := p.Void(meta.Config{Q: ps.env.quorum, Partitions: ps.Count(), Level: format.Newest}); void != "" {
 		return nil, refuse(void)
 	}
 	return p, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -91,14 +92,14 @@ func TestMalformedPulls(t *testing.T) {
 
 func TestAHigherLevelIsPulled(t *testing.T) {
 	opt := threeNodes
-	opt.Level = meta.Level - 1
+	opt.Level = format.Newest - 1
 	bubble(t, opt, func(t *testing.T, c *core.Cluster) {
 		cut := c.Nodes[2]
 		c.CutLog(2)
-		appendConfig(c, func(next *meta.Config) { next.Level = meta.Level }, commitlog.Control, 0, 1)
+		appendConfig(c, func(next *meta.Config) { next.Level = format.Newest }, commitlog.Control, 0, 1)
 		last := c.AppendBarrier(0)
 		c.ExchangeInfo(5)
-		if level := cut.Rep.Partitions.ConfigOf(0).Level; level != meta.Level || cut.Rep.Partitions.Applied(0) != last {
+		if level := cut.Rep.Partitions.ConfigOf(0).Level; level != format.Newest || cut.Rep.Partitions.Applied(0) != last {
 			t.Errorf("it has level %d, and %d of %d records", level, cut.Rep.Partitions.Applied(0), last)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/protocol/wire"
@@ -12,12 +13,12 @@ import (
 
 // Stats counts what this node holds.
 type Stats struct {
-	Shards      int64  // staged ones included
-	Missing     int64  // shards that it should have and lacks
-	Damaged     int64  // shards that were found damaged since the start
-	Staged      int64  // transactions that are not decided yet
-	StagedBytes int64  // the size of those
-	Level       uint32 // of the records that may be written
+	Shards      int64        // staged ones included
+	Missing     int64        // shards that it should have and lacks
+	Damaged     int64        // shards that were found damaged since the start
+	Staged      int64        // transactions that are not decided yet
+	StagedBytes int64        // the size of those
+	Level       format.Level // of the records that may be written
 	Partitions  []PartitionStats
 }
 
@@ -91,7 +92,7 @@ func (in *Inspector) Info() *wire.Info {
 		Partitions:      in.sync.PartitionStatuses(),
 		Stalled:         in.health.Has(health.StallsWrites),
 		Refusing:        in.health.Has(health.ClosesAuthenticate),
-		Level:           meta.Level,
+		Level:           format.Newest,
 		Clock:           time.Now().Unix(),
 		SettingsStopped: in.partitions.control.stopped(),
 	}

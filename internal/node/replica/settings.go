@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -144,7 +143,7 @@ func precheckSetting(tx store.Txn, s *metapb.Setting) (offset int64, err error) 
 		return -1, err
 	}
 	revokes := control.IsRevocation(s) || s.GetType() == auth.LogoutType
-	if err := format.Level(conf.Level).CheckWritable(); err != nil && !revokes {
+	if err := conf.Level.CheckWritable(); err != nil && !revokes {
 		return -1, err
 	}
 	err = control.Validate(tx, conf, s, time.Now().UnixMicro())

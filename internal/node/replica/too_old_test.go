@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/health"
@@ -22,7 +23,7 @@ func TestTooOld(t *testing.T) {
 		h.PrepareAt(0, 1, 2, 3)
 		last := h.Commit()
 		next := c.Config()
-		next.Level, next.Software = meta.Level+1, "dsv v9"
+		next.Level, next.Software = format.Newest+1, "dsv v9"
 		config, err := next.Sign(c.Operator, c.Config())
 		c.Must(err)
 		awaitStop := func() {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -117,7 +117,7 @@ func (rp *Reporter) collect(ctx context.Context, e effort) *report {
 	r.st.Protected = rp.cfg.Partitions.Protected()
 	self := rp.cfg.NodeView.Self()
 	self.Node = rp.cfg.Member.Node
-	self.Level = meta.Level
+	self.Level = format.Newest
 	self.Shards, self.Holes, self.Staged = stats.Shards, stats.Missing, stats.Staged
 	if self.State == "" {
 		self.State = stateAlive

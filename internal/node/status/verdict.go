@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/replica"
 )
@@ -233,7 +233,7 @@ func (g nodesByValue) String() string {
 // upgradeFindings returns what an upgrade still lacks: first that all nodes run one version, then a higher level.
 func (r *report) upgradeFindings() []*health.Finding {
 	var found []*health.Finding
-	level := meta.Level
+	level := format.Newest
 	for _, m := range r.st.Members {
 		if m.Software != "" && m.Software != r.st.Software {
 			found = append(found, health.VersionsDiffer.Newf(

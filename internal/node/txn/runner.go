@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
@@ -155,7 +154,7 @@ func (r *Runner) Admit(req *Request) error {
 	if err := r.health.CanWrite(p); err != nil {
 		return err
 	}
-	if err := format.Level(r.partitions.ConfigOf(p).Level).CheckWritable(); err != nil {
+	if err := r.partitions.ConfigOf(p).Level.CheckWritable(); err != nil {
 		return err
 	}
 	silent := lists.FilterMap(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -19,14 +19,14 @@ import (
 // Upgrade lets the nodes write records of all levels that this version of DSV understands. It refuses
 // while a node does not understand them, or does not answer. Before it changes anything, it calls confirm with the
 // active level, and stops at an error.
-func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, confirm func(level uint32) error) error {
+func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, confirm func(level format.Level) error) error {
 	l, err := configlog.Open(ctx, d, "dsvctl log upgrade", key)
 	if err != nil {
 		return err
 	}
 	defer l.Close()
 	next := l.Found.Config
-	isDue := next.Level < meta.Level
+	isDue := next.Level < format.Newest
 	if isDue {
 		if err := checkLevels(ctx, d, key, next.Members); err != nil {
 			return err
@@ -36,7 +36,7 @@ func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, co
 		return err
 	}
 	if isDue {
-		next.Level, next.Software = meta.Level, version.Software()
+		next.Level, next.Software = format.Newest, version.Software()
 		err = l.Activate(ctx, next, key)
 	} else { // an earlier run may have come so far
 		err = l.Spread(ctx)
@@ -63,14 +63,14 @@ func checkLevels(ctx context.Context, d *setup.Directory, key []byte, members []
 			lack = append(lack, fmt.Sprintf("%s is a member that %s does not have", m, setup.TopologyFile))
 		case nodes[i].Err != nil:
 			lack = append(lack, fmt.Sprintf("%s did not report which format level it supports: %v", m, nodes[i].Err))
-		case nodes[i].Level < meta.Level:
+		case nodes[i].Level < format.Newest:
 			lack = append(lack, fmt.Sprintf("%s supports only format level %d", m, nodes[i].Level))
 		}
 	}
 	if len(lack) > 0 {
 		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("nothing was done, because not all nodes support format "+
 			"level %d:\n  %s\nStart %s on them, and run this again",
-			meta.Level, strings.Join(lack, "\n  "), version.Software()))
+			format.Newest, strings.Join(lack, "\n  "), version.Software()))
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/configlog"
@@ -32,7 +33,7 @@ func TestNoUpgradeOnTheAttackersLog(t *testing.T) {
 	setuptest.Must(t, log.Trim(ctx, commitlog.Control, end))
 	first, _ := meta.Accept(meta.Config{}, log.Found.Configs[0])
 	fork, own := first, identity.NewKey()
-	fork.Operators, fork.Level = [][]byte{first.Operators[0], setuptest.Public(own)}, meta.Level
+	fork.Operators, fork.Level = [][]byte{first.Operators[0], setuptest.Public(own)}, format.Newest
 	pb, err := fork.Sign(compromised, first)
 	setuptest.Must(t, err)
 	setuptest.Must(t, setuptest.AppendConfig(ctx, log.Log, log.Found.Configs[0], commitlog.Control))
@@ -41,7 +42,7 @@ func TestNoUpgradeOnTheAttackersLog(t *testing.T) {
 	auth.SignAs(auth.Operator, setuptest.Signer(own), fork.ID(), claim)
 	setuptest.Must(t, logio.AppendSetting(ctx, log.Log, claim))
 	out := new(strings.Builder)
-	if err := Upgrade(ctx, setuptest.View(t, l, out), key, func(uint32) error { return nil }); err == nil {
+	if err := Upgrade(ctx, setuptest.View(t, l, out), key, func(format.Level) error { return nil }); err == nil {
 		t.Errorf("it succeeds:\n%s", out)
 	}
 }

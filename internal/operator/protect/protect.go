@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/configlog"
@@ -62,7 +63,7 @@ func activatePrefixes(
 // newlyProtected returns those of the prefixes that a CONFIG does not cover, or why its successor cannot.
 func newlyProtected(conf meta.Config, prefixes dsv.Protected) (dsv.Protected, error) {
 	added := slices.DeleteFunc(slices.Clone(prefixes), conf.Protected.Covers)
-	if len(added) > 0 && conf.Level < meta.ProtectedLevel {
+	if len(added) > 0 && !conf.Level.Has(format.Protected) {
 		return nil, dsv.Invalid("", "a protected prefix needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
 	}
 	return added, meta.CheckProtected(conf.Protected.With(added...))
@@ -134,7 +135,7 @@ func AfterRestore(t *setup.Topology, conf meta.Config) (dsv.Protected, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(wanted) > 0 && conf.Level < meta.ProtectedLevel {
+	if len(wanted) > 0 && !conf.Level.Has(format.Protected) {
 		return nil, dsv.Invalid("BACKUP", "is from before level 6, so the restore cannot protect "+wanted.String()+
 			". Remove the setting protected from the topology, and afterwards run dsvctl log upgrade and dsvctl protect")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -15,7 +16,7 @@ import (
 func (b *rebuild) indexDestroys(ctx context.Context, nodes []*reported, conf meta.Config) error {
 	b.destroys = meta.DestroyIndex{}
 	trusted := filter(nodes, b.trusts)
-	if conf.Level < meta.IfUnchangedLevel || len(trusted) == 0 {
+	if !conf.Level.Has(format.IfUnchanged) || len(trusted) == 0 {
 		return nil
 	}
 	for p := range b.partitions() {
@@ -50,7 +51,7 @@ func (b *rebuild) addToDestroyIndex(ctx context.Context, same []*reported, p int
 // countLostByMoves names the moves that the chosen snapshots tear apart, and counts the moved versions that come back
 // under no name.
 func (b *rebuild) countLostByMoves(ctx context.Context, from [][]*reported, conf meta.Config) (int, error) {
-	if conf.Level < meta.IfUnchangedLevel {
+	if !conf.Level.Has(format.IfUnchanged) {
 		return 0, nil
 	}
 	offsets := make([]int64, b.partitions())

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 	"github.com/dsvault/dsv/internal/protocol/carried"
@@ -36,7 +37,7 @@ type Secret struct {
 // Rollback plans how to return a namespace to its state at the time At.
 type Rollback struct {
 	At, Now time.Time
-	Level   uint32 // the format level that is active for the namespace
+	Level   format.Level // the format level that is active for the namespace
 }
 
 // Step returns what is to be done with a secret, and false if it is as it was.
@@ -73,7 +74,7 @@ func (r Rollback) Step(s Secret) (dsv.RollbackStep, bool) {
 	}
 	planned := s.plan(step, old, last)
 	// From that level on, a write of the same value would keep the properties of the last version.
-	planned.Op.Force = planned.Op.HasValue() && r.Level >= meta.RenewLevel
+	planned.Op.Force = planned.Op.HasValue() && r.Level.Has(format.Renew)
 	planned.Detail = cmp.Or(s.limitWarning(*planned.Op, r.Now), expiry.Warning(planned.Op.Expires))
 	for _, o := range []obstacle{r.identityObstacle(s), s.trimObstacle(old), valueObstacle(old, last, r.Now), s.writeObstacle(*planned.Op, last)} {
 		if o.reason != "" {

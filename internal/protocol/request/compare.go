@@ -5,14 +5,15 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // Comparable returns the indexes of the operations that make no version if their secrets have their values already.
-// Below meta.RenewLevel a batch has none, because an older gateway would take a lost round for its outcome.
-func (w *Write) Comparable(level uint32) (indexes []int) {
-	if len(w.Ops) > 1 && level < meta.RenewLevel {
+// Below format.Renew a batch has none, because an older gateway would take a lost round for its outcome.
+func (w *Write) Comparable(level format.Level) (indexes []int) {
+	if len(w.Ops) > 1 && !level.Has(format.Renew) {
 		return nil
 	}
 	for i, op := range w.Ops {
@@ -46,7 +47,7 @@ func CurrentOf(v meta.Version, inherited *metapb.Limits) Current {
 // Compare completes the observation of an operation with the live version v, which has the given value.
 //
 // A version keeps each property that the operation does not give. Only a new version can gain the JSON mark.
-func (w *Write) Compare(index int, found Observation, v Current, value dsv.Secret, level uint32) Observation {
+func (w *Write) Compare(index int, found Observation, v Current, value dsv.Secret, level format.Level) Observation {
 	op := w.Ops[index]
 	switch {
 	case !op.expects(v), value.Reveal() == nil, !value.Equal(op.Value):
@@ -54,10 +55,10 @@ func (w *Write) Compare(index int, found Observation, v Current, value dsv.Secre
 		found.Same = &v
 	case v.Limits.GetCasRequired() && len(op.expectedVersions()) == 0: // The log refuses it.
 	case op.Options.GetJson() && !v.JSON:
-		found.Inherits = level >= meta.RenewLevel
+		found.Inherits = level.Has(format.Renew)
 	case v.hasExpiryOf(op, time.Now(), level) && v.hasDueOf(op) && op.Options.GetMetadata() == nil:
 		found.Same = &v
-	case level >= meta.RenewLevel:
+	case level.Has(format.Renew):
 		found.Same = &v
 		found.Renews = true
 	}
@@ -111,7 +112,7 @@ func (op Op) expects(v Current) bool {
 	return !slices.ContainsFunc(op.expectedVersions(), func(n uint64) bool { return n != v.Public })
 }
 
-// Below meta.RenewLevel, only a new version renews a time to live. Where that would destroy an older version, it is left
+// Below format.Renew, only a new version renews a time to live. Where that would destroy an older version, it is left
 // out if it gains less than maxRenewalGain and less than 1/renewalGainShare of that time.
 const (
 	maxRenewalGain   = time.Minute
@@ -119,7 +120,7 @@ const (
 )
 
 // hasExpiryOf reports whether v needs no other expiry if op stores its value again now.
-func (v Current) hasExpiryOf(op Op, now time.Time, level uint32) bool {
+func (v Current) hasExpiryOf(op Op, now time.Time, level format.Level) bool {
 	ttl := time.Duration(v.Limits.GetTtlS()) * time.Second
 	switch given := op.Options.GetExpiresUs(); {
 	case op.Options.GetTtlS() != 0:
@@ -130,7 +131,7 @@ func (v Current) hasExpiryOf(op Op, now time.Time, level uint32) bool {
 		return v.Expires == 0 || !op.NoExpiry
 	}
 	gain := now.Add(ttl).Sub(time.UnixMicro(v.Expires))
-	return level < meta.RenewLevel && meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)
+	return !level.Has(format.Renew) && meta.Trims(v.Limits) && gain.Abs() < min(maxRenewalGain, ttl/renewalGainShare)
 }
 
 // hasDueOf reports whether v needs no other due date if op stores its value again.

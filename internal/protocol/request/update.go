@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -51,11 +52,11 @@ type Observation struct {
 }
 
 // inDoubt reports whether the update has found its own value, and must wait for the verdict of an undecided write.
-func (o Observation) inDoubt(level uint32, trims func() bool) bool {
+func (o Observation) inDoubt(level format.Level, trims func() bool) bool {
 	switch {
 	case o.Same == nil:
 		return false
-	case level < meta.UpdateCheckLevel: // Without a check, the only other way is a new version.
+	case !level.Has(format.UpdateCheck): // Without a check, the only other way is a new version.
 		return o.Undecided && trims()
 	}
 	return o.MayRemove // Only a new version would outlast a destroy.
@@ -67,7 +68,7 @@ func (o Observation) inDoubt(level uint32, trims func() bool) bool {
 // If the repetitions do not help, the update is written without a comparison. But if trims reports that writes destroy
 // old versions, a needless version would cost an older one, so the update fails with an error that asks for a retry.
 func ReadToCompare(
-	ctx context.Context, level uint32, trims func() bool, read func(context.Context) (Observation, error),
+	ctx context.Context, level format.Level, trims func() bool, read func(context.Context) (Observation, error),
 ) (Observation, error) {
 	timeout := CompareTimeout
 	for n := 0; ; n++ {
@@ -119,7 +120,7 @@ func ObserveEach(ctx context.Context, indexes []int, found []Observation, observ
 // Update takes a write through its rounds. In each round, the value of each update or put is compared with the live version,
 // and the write gets a check that this version is still live. If another write has overtaken it, the log rejects it, and the
 // next round compares again. So identical updates make one version, although the log never sees a value.
-// Below meta.UpdateCheckLevel the write gets no check, so there is only one round.
+// Below format.UpdateCheck the write gets no check, so there is only one round.
 //
 // tests/faults/model/update.pml is its model. The zero Update is ready for the first round.
 type Update struct {
@@ -147,7 +148,7 @@ func (u *Update) Contended(index int, found Observation) bool {
 
 // Plan returns the transaction that w needs after an observation of each operation, or nil if it needs none. A value that
 // is current already becomes a RENEW, or a KEEP, which stores only its result.
-func (u *Update) Plan(w Write, found []Observation, level uint32) *Write {
+func (u *Update) Plan(w Write, found []Observation, level format.Level) *Write {
 	u.note(lists.Map(found, func(o Observation) uint64 { return o.Live }))
 
 	// If the log has rejected a check of this very state, its clock disagrees with the observer's about an expiry.
@@ -158,7 +159,7 @@ func (u *Update) Plan(w Write, found []Observation, level uint32) *Write {
 	case found[0].Confirmed:
 		w.Ops = []Op{w.Ops[0].withoutVersion(found[0])}
 		return &w
-	case disputed, level < meta.UpdateCheckLevel:
+	case disputed, !level.Has(format.UpdateCheck):
 		return &w
 	}
 	preconditions := w.Checks

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 func TestReadToCompare(t *testing.T) {
@@ -18,7 +18,7 @@ func TestReadToCompare(t *testing.T) {
 	silent := dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few nodes answered")
 	for name, c := range map[string]struct {
 		trims    bool
-		noChecks bool          // the cluster is below meta.UpdateCheckLevel
+		noChecks bool          // the cluster is below format.UpdateCheck
 		takes    time.Duration // each read
 		bad      int           // so many reads fail, or without a failure meet an undecided destroy
 		failure  error
@@ -43,7 +43,7 @@ func TestReadToCompare(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 			defer cancel()
-			level := uint32(meta.UpdateCheckLevel)
+			level := format.UpdateCheck.Since()
 			if c.noChecks {
 				level--
 			}

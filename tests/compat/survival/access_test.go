@@ -105,8 +105,7 @@ var accessLines = []line{
 		shows: []string{"token: reads one", `"revision":1`},
 	},
 	{
-		name:  "rules with keys, wildcards and exceptions",
-		level: auth.PatternLevel,
+		name: "rules with keys, wildcards and exceptions",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.put("K2", "two")
@@ -191,8 +190,7 @@ var accessLines = []line{
 		shows: []string{"pass: 401", "child: 401"},
 	},
 	{
-		name:  "several roles of a token",
-		level: auth.SeveralRolesLevel,
+		name: "several roles of a token",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.role()
@@ -204,8 +202,7 @@ var accessLines = []line{
 		shows: []string{"token: reads one", `"verbs":["list"]`},
 	},
 	{
-		name:  "passes from several bindings, with variables",
-		level: auth.SeveralRolesLevel,
+		name: "passes from several bindings, with variables",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.issuer()
@@ -230,7 +227,6 @@ var accessLines = []line{
 	{
 		name:  "logouts by an administrator",
 		kinds: []string{"setting logout"},
-		level: auth.LogoutLevel,
 		write: func(c *cell) {
 			c.family()
 			c.set(auth.LogoutSetting(auth.LogoutTarget{Accessor: c.accessor("child")}, 0))

@@ -75,9 +75,8 @@ var clusterLines = []line{
 		shows: []string{"[n1:a n2:b n3:c n4:d n5:e]"},
 	},
 	{
-		name:  "the mark of a practice restore",
-		level: 7,
-		only:  []*event{crash, newDisks, storeMove},
+		name: "the mark of a practice restore",
+		only: []*event{crash, newDisks, storeMove},
 		write: func(c *cell) {
 			c.restoreFrom(c.backUp(), "--practice")
 			c.awaitStatus(healthy)

@@ -9,8 +9,7 @@ import (
 
 var delegationLines = []line{
 	{
-		name:  "prefix admins, with their bounds, roles and tokens",
-		level: auth.ManageLevel,
+		name: "prefix admins, with their bounds, roles and tokens",
 		write: func(c *cell) {
 			c.put("K", "one")
 			operator, err := setup.OperatorKey(c.operatorKey)
@@ -37,8 +36,7 @@ var delegationLines = []line{
 		shows: []string{"token: reads one", "its own role again: 409", "another role: 403"},
 	},
 	{
-		name:  "child tokens with fewer rights",
-		level: 6,
+		name: "child tokens with fewer rights",
 		write: func(c *cell) {
 			c.put("K", "one")
 			both := c.reads()
@@ -56,8 +54,7 @@ var delegationLines = []line{
 		lost:  map[*event]loss{restore: childrenEnd, releaseRestore: childrenEnd},
 	},
 	{
-		name:  "revocations of children by their parent",
-		level: 6,
+		name: "revocations of children by their parent",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.tokens["parent"] = c.issue(c.reads()).Text()

@@ -10,7 +10,6 @@ import (
 var endToEndLoginLines = []line{
 	{
 		name:  "end-to-end issuers, with their mode and audience",
-		level: auth.EndToEndLoginLevel,
 		write: (*cell).endToEndLogin,
 		read: func(r *reader) {
 			p := r.policy()
@@ -29,7 +28,6 @@ var endToEndLoginLines = []line{
 	},
 	{
 		name:  "passes from end-to-end logins",
-		level: auth.EndToEndLoginLevel,
 		write: (*cell).endToEndLogin,
 		read: func(r *reader) {
 			direct := r.endToEnd(r.Endpoint(r.node))

@@ -15,7 +15,6 @@ var exposureIsInNoBackup = loss{
 
 var exposedLines = []line{{
 	name:  "warnings of end-to-end tokens that a gateway has seen",
-	level: 7,
 	kinds: []string{"row rje"},
 	write: func(c *cell) {
 		c.protect()

@@ -6,13 +6,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
-	"github.com/dsvault/dsv/internal/meta"
 )
 
 var moveLines = []line{
 	{
-		name:  "moved secrets, under [at least one name](secrets.md#moves-and-backups)",
-		level: meta.IfUnchangedLevel,
+		name: "moved secrets, under [at least one name](secrets.md#moves-and-backups)",
 		write: func(c *cell) {
 			c.ok(c.api().Put(c.ctx, c.station(0), secret("one"), nil))
 			c.ok(nil, c.moveOn())

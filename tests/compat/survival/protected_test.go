@@ -3,14 +3,11 @@ package survival
 import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
-	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/meta"
 )
 
 var protectedLines = []line{
 	{
 		name:  "protected prefixes",
-		level: meta.ProtectedLevel,
 		kinds: []string{"setting claim"},
 		write: func(c *cell) {
 			c.put("K", "one")
@@ -20,8 +17,7 @@ var protectedLines = []line{
 		shows: []string{"secrets/K: 403 protected", "secrets: 403 protected"},
 	},
 	{
-		name:  "end-to-end tokens and their values (new members and a restore need [a new fingerprint](../operate/protect.md#when-the-fingerprint-changes))",
-		level: auth.EndToEndLevel,
+		name: "end-to-end tokens and their values (new members and a restore need [a new fingerprint](../operate/protect.md#when-the-fingerprint-changes))",
 		write: func(c *cell) {
 			request := c.reads()
 			request.Verbs = []string{"read", "create", "update"}

@@ -13,7 +13,6 @@ var renewalLines = []line{
 	{
 		name:  "renewals of child tokens",
 		kinds: []string{"row rjn"},
-		level: auth.RenewalLevel,
 		write: func(c *cell) {
 			c.family()
 			c.renewedChild("child", "parent")
@@ -24,8 +23,7 @@ var renewalLines = []line{
 		lost:  map[*event]loss{restore: childrenEnd, releaseRestore: childrenEnd},
 	},
 	{
-		name:  "the end of renewable children, by revocation or lapse",
-		level: auth.RenewalLevel,
+		name: "the end of renewable children, by revocation or lapse",
 		write: func(c *cell) {
 			c.family()
 			c.tokens["lapsed"] = c.vault("parent", "create", `{"period":"1s"}`)
@@ -37,8 +35,7 @@ var renewalLines = []line{
 		shows: []string{"parent: reads one", "revoked: 401", "grandchild: 401", "lapsed: 401"},
 	},
 	{
-		name:  "renewed passes of a widened binding, [without a renewal during the event](../design/logins.md#new-stores)",
-		level: auth.RenewalLevel,
+		name: "renewed passes of a widened binding, [without a renewal during the event](../design/logins.md#new-stores)",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.role()

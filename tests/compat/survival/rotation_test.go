@@ -37,8 +37,7 @@ var rotationLines = []line{{
 	},
 	shows: []string{`:DONE","state":"current","version":2`, `:HALF","state":"unfinished","version":1`},
 }, {
-	name:  "the attachment of a rotation record to its secret",
-	level: 7,
+	name: "the attachment of a rotation record to its secret",
 	write: func(c *cell) {
 		c.ok(rotate.Init(c.ctx, c.api(), c.rotations()[:1], rotate.InitOptions{}))
 		outsider := c.reads()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // value is how an answer shows a value.
@@ -33,8 +33,7 @@ var secretLines = []line{
 		shows: []string{value("one"), value("two"), value("three"), `"json":true`},
 	},
 	{
-		name:  "the history of a namespace, and the plan of its rollback",
-		level: 7,
+		name: "the history of a namespace, and the plan of its rollback",
 		write: func(c *cell) {
 			c.put("CHANGED", "one")
 			c.put("DELETED", "one")
@@ -49,7 +48,7 @@ var secretLines = []line{
 			r.get("history?since=" + r.memo)
 			plan := client.RawRequest{Method: http.MethodGet, Path: "/v1/ns/" + r.name + "/rollback?at=" + r.memo}
 			_, body, err := r.api().Raw(r.ctx, plan)
-			// A step needs this option from meta.RenewLevel on, to have the same effect as before.
+			// A step needs this option from format.Renew on, to have the same effect as before.
 			r.note("rollback", strings.ReplaceAll(string(body), `,"force":true`, ""), err)
 		},
 		shows: []string{`"key":"CHANGED","action":"updated"`, `"key":"CHANGED","action":"restore"`, `"key":"DELETED","action":"undelete"`},
@@ -96,7 +95,7 @@ var secretLines = []line{
 	{
 		name:  "expiries that a write of the same value has renewed",
 		kinds: []string{"op RENEW"},
-		level: meta.RenewLevel,
+		level: format.Renew.Since(),
 		write: func(c *cell) {
 			for _, year := range []int{2090, 2091} {
 				o := &client.WriteOptions{Expires: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -143,8 +142,7 @@ var secretLines = []line{
 		shows: []string{`"limits":{"max_versions":0`},
 	},
 	{
-		name:  "locks, and the sync marks of limits",
-		level: meta.LockLevel,
+		name: "locks, and the sync marks of limits",
 		write: func(c *cell) {
 			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1)), NoDestroy: new(true), SyncMark: "mark"}, nil))
 			c.put("K", "one", "two")
@@ -158,7 +156,6 @@ var secretLines = []line{
 	{
 		name:  "mounts, also disabled ones",
 		kinds: []string{"op SET_MOUNT", "row mo"},
-		level: meta.MountLevel,
 		write: func(c *cell) {
 			nested, err := dsv.ParseNamespace(c.name + "/old")
 			c.must(err)
@@ -176,8 +173,7 @@ var secretLines = []line{
 		shows: []string{`"version":1,"description":"tuned"`, `"adopted":true`, "mount: 404", "secrets/K: 404"},
 	},
 	{
-		name:  "a mount's choice of plain values",
-		level: meta.PlainValuesLevel,
+		name: "a mount's choice of plain values",
 		write: func(c *cell) {
 			c.ok(c.api().CreateMount(c.ctx, c.ns, dsv.MountChange{PlainValues: new(true)}))
 		},
@@ -201,7 +197,6 @@ var secretLines = []line{
 	{
 		name:  "due dates",
 		kinds: []string{"row md"},
-		level: meta.DueLevel,
 		write: func(c *cell) {
 			due := time.Date(2100, 1, 2, 0, 0, 0, 0, time.UTC)
 			for _, key := range []string{"WRITTEN", "MOVED", "REMOVED"} {
@@ -265,7 +260,6 @@ var secretLines = []line{
 	{
 		name:  "copies from another cluster, with their sync marks",
 		kinds: []string{"op IMPORT_AMEND"},
-		level: meta.SyncLevel,
 		write: func(c *cell) {
 			step := func(mark string, value dsv.Secret, v dsv.ImportedVersion) {
 				v.Last = true
@@ -284,8 +278,7 @@ var secretLines = []line{
 		shows: []string{value("two"), "ada", `"sync_mark":"third"`},
 	},
 	{
-		name:  "destroys that a copy has repeated",
-		level: meta.GoneLevel,
+		name: "destroys that a copy has repeated",
 		write: func(c *cell) {
 			p := c.path("K")
 			past := dsv.ImportedVersion{Version: 1, Intervals: []dsv.Interval{{From: dsv.TimeOf(1), To: dsv.TimeOf(2)}}}
@@ -308,8 +301,7 @@ var secretLines = []line{
 		shows: []string{`K is gone: "destroyed"`},
 	},
 	{
-		name:  "imported marks of a theft",
-		level: meta.ExposureLevel,
+		name: "imported marks of a theft",
 		write: func(c *cell) {
 			v := dsv.ImportedVersion{Version: 1, Last: true, Exposure: dsv.ExposureNear, Intervals: []dsv.Interval{{From: dsv.TimeOf(1)}}}
 			c.ok(c.api().Import(c.ctx, c.path("K"), dsv.Op{Value: secret("one"), Import: &v}, nil))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
@@ -20,9 +21,9 @@ var lines = slices.Concat(
 
 // line is one kind of state.
 type line struct {
-	name  string   // as the manual shows it
-	kinds []string // the records, operations, settings and rows that it stands for: see kinds_test.go
-	level int      // that it needs, if the last release has a lower one
+	name  string       // as the manual shows it
+	kinds []string     // the records, operations, settings and rows that it stands for: see kinds_test.go
+	level format.Level // that it needs, if the last release has a lower one
 
 	only []*event // if set, the state rules out all other events, and gets a cluster of its own
 
@@ -42,7 +43,9 @@ type loss struct {
 }
 
 // appliesTo reports whether the cluster that an event begins with can have the state.
-func (l *line) appliesTo(e *event) bool { return !e.fromRelease || l.level <= release.Latest().Level }
+func (l *line) appliesTo(e *event) bool {
+	return !e.fromRelease || format.Level(release.Latest().Level).Includes(l.level)
+}
 
 // chains are the events that one cluster goes through, in order. State that was written for an earlier event must
 // survive the later ones too.

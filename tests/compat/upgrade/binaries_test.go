@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
@@ -24,7 +24,7 @@ func nextLevel(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	changed := strings.Replace(string(text), fmt.Sprintf(declaration, meta.Level), fmt.Sprintf(declaration, meta.Level+1), 1)
+	changed := strings.Replace(string(text), fmt.Sprintf(declaration, format.Newest), fmt.Sprintf(declaration, format.Newest+1), 1)
 	if changed == string(text) {
 		t.Fatalf("%s does not say which level it understands", source)
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/keys/identity"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -265,7 +265,7 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	}
 	w.until("the level is in force", func() error {
 		s, err := w.all.Status(t.Context())
-		if err == nil && s.Level != meta.Level+1 {
+		if err == nil && s.Level != format.Newest+1 {
 			err = fmt.Errorf("level %d", s.Level)
 		}
 		return err

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
 )
 
@@ -31,10 +31,10 @@ func testUpgrade(t *testing.T, deb string) {
 	s.expect(0, "dsvctl doctor --dir prod")
 	s.expect(0, aptUpgrade, "1 upgraded")
 	levelSince := build
-	if release.Latest().Level == meta.Level { // The log goes on naming the version that has activated its level.
+	if release.Latest().Level == format.Newest { // The log goes on naming the version that has activated its level.
 		levelSince = regexp.QuoteMeta(release.Latest().Name + ".")
 	}
-	s.expect(0, "dsvctl log upgrade --yes --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d, which dsv %s", meta.Level, levelSince))
+	s.expect(0, "dsvctl log upgrade --yes --dir prod --with prod/operator-1.key", fmt.Sprintf("level %d, which dsv %s", format.Newest, levelSince))
 	s.expect(0, "dsvctl doctor --dir prod", host(5)+": .* dsvctl "+build)
 	s.openAfterPowerCut() // The keepers change their program too, and the secret must come from the disks.
 }

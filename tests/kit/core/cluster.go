@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/faults"
@@ -33,8 +34,8 @@ type Options struct {
 	NonMembers  int // so many of the last nodes are not members yet, and are not started
 	Quorum      dsv.Quorum
 	Partitions  int
-	Disk        bool   // Badger in directories of the test, and the log too: see RollBackLog
-	Level       uint32 // the format level of log records; 0 is the newest
+	Disk        bool         // Badger in directories of the test, and the log too: see RollBackLog
+	Level       format.Level // the format level of log records; 0 is the newest
 	OwnAudience bool
 	StagedBytes int64
 	KeepLog     time.Duration

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
@@ -53,9 +54,9 @@ func (a *author) sometimes(n int, things ...func()) {
 func (a *author) random() []byte { return sum(eight(a.Int64())) }
 
 // newAuthor begins with CONFIG and a JOIN of each member.
-func newAuthor(seed uint64) *author { return newAuthorAt(seed, uint32(1+seed%3)) }
+func newAuthor(seed uint64) *author { return newAuthorAt(seed, format.Level(1+seed%3)) }
 
-func newAuthorAt(seed uint64, level uint32) *author {
+func newAuthorAt(seed uint64, level format.Level) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000 * second, keys: map[string]ed25519.PrivateKey{}, stores: map[string][]proof.Store{}}
 	ns, _ := dsv.ParseNamespace(namespaces[0])
 	a.m = New(meta.PartitionOf(ns, 3), "")
@@ -259,3 +260,6 @@ func (a *author) acknowledge(rank int, prepare []byte) *metapb.Ack {
 	ack.Holder = uint32(rank)
 	return ack
 }
+
+// level returns the level that is active in the reference machine.
+func (a *author) level() format.Level { return format.Level(a.m.config.GetLevel()) }

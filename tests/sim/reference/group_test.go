@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
@@ -13,7 +14,7 @@ import (
 func TestRandomGroups(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range *seeds {
-		a := newAuthorAt(seed, []uint32{meta.GroupLevel, meta.GroupedCheckLevel - 1, meta.GroupedCheckLevel}[seed%3])
+		a := newAuthorAt(seed, []format.Level{format.Group.Since(), format.GroupedCheck.Since() - 1, format.GroupedCheck.Since()}[seed%3])
 		a.options = seed%2 == 1
 		for range 150 {
 			a.group()
@@ -27,7 +28,7 @@ func TestRandomGroups(t *testing.T) {
 }
 
 func TestGroupIsVoidBelowItsLevel(t *testing.T) {
-	a := newAuthorAt(1, meta.GroupLevel-1)
+	a := newAuthorAt(1, format.Group.Since()-1)
 	for range 60 {
 		a.group()
 	}
@@ -44,7 +45,7 @@ func (a *author) groupablePrepare() *metapb.Prepare {
 	}
 	for {
 		p := a.prepare()
-		fewChecks := len(p.Checks) == 0 || a.m.config.GetLevel() >= meta.GroupedCheckLevel || a.odds(4)
+		fewChecks := len(p.Checks) == 0 || a.level().Has(format.GroupedCheck) || a.odds(4)
 		if fewChecks && !slices.ContainsFunc(p.Ops, unfit) || a.odds(40) {
 			return p
 		}
@@ -73,7 +74,7 @@ func (a *author) group() {
 			g.Acks = append(g.Acks, &metapb.GroupAck{Holder: uint32(rank), StoreId: ack.StoreId, Signature: ack.Signature})
 		}
 	}
-	record := &metapb.Record{Version: meta.GroupLevel, Body: &metapb.Record_Group{Group: g}}
+	record := &metapb.Record{Version: uint32(format.Group.Since()), Body: &metapb.Record_Group{Group: g}}
 	a.sometimes(4,
 		func() { record.Version-- },
 		func() { g.Commits = append(g.Commits, last) },

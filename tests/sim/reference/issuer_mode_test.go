@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -38,9 +39,9 @@ func TestEndToEndIssuers(t *testing.T) {
 		setting *auth.Setting
 		counts  bool
 	}
-	for level, steps := range map[uint32][]step{
-		auth.EndToEndLoginLevel - 1: {{"an end-to-end issuer before its level", issuer("early", "a", "x"), false}},
-		auth.EndToEndLoginLevel: {
+	for level, steps := range map[format.Level][]step{
+		format.EndToEndIssuers.Since() - 1: {{"an end-to-end issuer before its level", issuer("early", "a", "x"), false}},
+		format.EndToEndIssuers.Since(): {
 			{"a role", crypt.Must(auth.RoleSetting(role)), true},
 			{"an ordinary issuer", plain, true},
 			{"an end-to-end issuer", sealed, true},

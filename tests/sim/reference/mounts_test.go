@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestRandomMounts(t *testing.T) {
-	for _, level := range []uint32{meta.MountLevel, meta.PlainValuesLevel} {
+	for _, level := range []format.Level{format.Mounts.Since(), format.PlainValues.Since()} {
 		a := newAuthorAt(1, level)
 		a.writeMounts(long.Choose(300, 3000))
 		mustHaveSeen(t, agree(t, a.log).Seen,
@@ -20,7 +21,7 @@ func TestRandomMounts(t *testing.T) {
 }
 
 func TestMountsAreVoidBelowTheirLevel(t *testing.T) {
-	a := newAuthorAt(1, meta.MountLevel-1)
+	a := newAuthorAt(1, format.Mounts.Since()-1)
 	a.writeMounts(30)
 	mustHaveSeen(t, agree(t, a.log).Seen, meta.VoidMalformed)
 	if len(a.m.mounts) > 0 {

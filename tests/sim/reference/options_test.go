@@ -7,19 +7,20 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
-func TestRandomLogsOfLevel4(t *testing.T) { testRandomOptions(t, meta.OptionsLevel) }
+func TestRandomLogsOfLevel4(t *testing.T) { testRandomOptions(t, format.Options.Since()) }
 
 // What level 7 has brought is void in these logs.
-func TestRandomLogsOfLevel6(t *testing.T) { testRandomOptions(t, meta.SyncLevel) }
+func TestRandomLogsOfLevel6(t *testing.T) { testRandomOptions(t, format.Sync.Since()) }
 
-func TestRandomLogsOfTheNewestLevel(t *testing.T) { testRandomOptions(t, meta.Level) }
+func TestRandomLogsOfTheNewestLevel(t *testing.T) { testRandomOptions(t, format.Newest) }
 
-func testRandomOptions(t *testing.T, level uint32) {
+func testRandomOptions(t *testing.T, level format.Level) {
 	seen := map[string]int{}
 	for seed := range long.Choose(1, *seeds) {
 		a := newAuthorAt(seed, level)
@@ -34,7 +35,7 @@ func testRandomOptions(t *testing.T, level uint32) {
 		hide, show, setMetadata, setLimits, purge, bring, bringDestroyed, meta.CodeOvertaken,
 		dsv.CodeExpired, dsv.CodeCASRequired, dsv.CodeRevisionMismatch, dsv.CodeTooManyLabels, dsv.CodeImporting, dsv.CodeDenied,
 	})...)
-	if level >= meta.AttachedLevel {
+	if level.Has(format.Attached) {
 		mustHaveSeen(t, seen, dsv.CodeLocked)
 	}
 }
@@ -73,7 +74,7 @@ func (a *author) addOptions(p *metapb.Prepare) {
 			op = a.newOperation(op.Key, s)
 			p.Ops[i] = op
 		}
-		if a.m.config.GetLevel() >= meta.RenewLevel-1 && a.odds(2) {
+		if a.level() >= format.Renew.Since()-1 && a.odds(2) {
 			a.storeAgain(op)
 		}
 		for range 2 {
@@ -91,7 +92,7 @@ func (a *author) addOptions(p *metapb.Prepare) {
 		func() {
 			p.Ops[0] = &metapb.Op{Kind: setLimits, Options: &metapb.OpOptions{Metadata: a.metadataChange()}}
 		})
-	if a.m.config.GetLevel() >= meta.SyncLevel {
+	if a.level().Has(format.Sync) {
 		a.addLevel7(p)
 	}
 }
@@ -188,13 +189,13 @@ func (a *author) tryOption(op *metapb.Op, s *secret) {
 		func() { o.ExpiresUs = a.around() },
 		func() { o.TtlS = pick[uint32](a, 1, 1000) },
 		func() { o.Metadata = a.metadataChange() })()
-	if a.m.config.GetLevel() >= meta.GroupLevel && a.odds(4) { // They are of level 6, and void one level below.
+	if a.level().Has(format.Group) && a.odds(4) { // They are of level 6, and void one level below.
 		pick(a,
 			func() { o.DueUs = new(a.around()) },
 			func() { o.DueUs = new(int64(0)) },
 			func() { o.IfPlain = new(a.odds(2)) })()
 	}
-	if a.m.config.GetLevel() >= meta.GroupLevel && (is(op, remove, purge) && a.odds(3) || a.odds(30)) {
+	if a.level().Has(format.Group) && (is(op, remove, purge) && a.odds(3) || a.odds(30)) {
 		o.IfUnchangedSince = new(pick(a, s.changed, s.changed-1, a.m.head.Offset, a.m.head.Offset+1, -1))
 		if a.odds(2) {
 			o.MovedTo = &metapb.Copy{Namespace: "new", Key: pick(a, "K", "L", ""), PurgedTo: 2, Offset: 7}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
@@ -70,7 +71,7 @@ func TestRandomPolicyWithOwnAudience(t *testing.T) {
 
 // Logouts, patterns, variables and several roles are void there.
 func TestRandomPolicyOfLevel5(t *testing.T) {
-	testRandomPolicy(t, core.Options{Level: auth.LogoutLevel - 1}, 14)
+	testRandomPolicy(t, core.Options{Level: format.Logouts.Since() - 1}, 14)
 }
 
 func testRandomPolicy(t *testing.T, options core.Options, outcomes int) {

@@ -8,13 +8,14 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
 func TestRandomProtection(t *testing.T) {
-	a := newAuthorAt(1, meta.ProtectedLevel)
+	a := newAuthorAt(1, format.Protected.Since())
 	a.protect(120)
 	mustHaveSeen(t, agree(t, a.log).Seen, meta.VoidMalformed, meta.VoidConfigured)
 	if len(a.m.config.Protected) < 2 {
@@ -23,7 +24,7 @@ func TestRandomProtection(t *testing.T) {
 }
 
 func TestProtectionIsVoidBelowItsLevel(t *testing.T) {
-	a := newAuthorAt(1, meta.ProtectedLevel-1)
+	a := newAuthorAt(1, format.Protected.Since()-1)
 	a.protect(10)
 	mustHaveSeen(t, agree(t, a.log).Seen, meta.VoidMalformed)
 	if len(a.m.config.Protected) > 0 {

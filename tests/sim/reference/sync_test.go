@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func TestRandomLogsOfCopies(t *testing.T) {
-	for level, want := range map[uint32][]any{meta.SyncLevel - 1: {meta.VoidMalformed}, meta.SyncLevel: {amend, bring, dsv.CodeExists}} {
+	for level, want := range map[format.Level][]any{format.Sync.Since() - 1: {meta.VoidMalformed}, format.Sync.Since(): {amend, bring, dsv.CodeExists}} {
 		a := newAuthorAt(1, level)
 		a.options = true
 		a.syncs = true

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
@@ -52,14 +53,14 @@ func plantFields(s *auth.Setting) {
 }
 
 func TestRandomUpdatesOfABinding(t *testing.T) {
-	for _, level := range []uint32{auth.RenewalLevel - 1, auth.RenewalLevel, auth.EventLevel} {
+	for _, level := range []format.Level{format.KeptPasses.Since() - 1, format.KeptPasses.Since(), format.Events.Since()} {
 		t.Run(fmt.Sprint(level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { updateBindingAtRandom(t, level) })
 		})
 	}
 }
 
-func updateBindingAtRandom(t *testing.T, level uint32) {
+func updateBindingAtRandom(t *testing.T, level format.Level) {
 	c, a := core.New(t, core.Options{Level: level}), &author{Rand: rand.New(rand.NewPCG(2, 0))}
 	node := c.Nodes[0]
 	digests := map[int64][32]byte{}
@@ -97,7 +98,7 @@ func updateBindingAtRandom(t *testing.T, level uint32) {
 			return err
 		})
 	}
-	if (widened > 0) != (level >= auth.RenewalLevel) {
+	if (widened > 0) != (level.Has(format.KeptPasses)) {
 		t.Errorf("%d updates have kept the passes", widened)
 	}
 	m := New(commitlog.Control, "")

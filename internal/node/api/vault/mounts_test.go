@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/api/vault"
 	"github.com/dsvault/dsv/tests/kit/apitest"
@@ -44,7 +44,7 @@ func TestMounts(t *testing.T) {
 }
 
 func TestPlainValuesBelowTheirLevel(t *testing.T) {
-	c := core.New(t, core.Options{Level: meta.PlainValuesLevel - 1})
+	c := core.New(t, core.Options{Level: format.PlainValues.Since() - 1})
 	n := apitest.ServeGateway(t, api.GatewayOf(c.Nodes[0].Gateway), func(c *api.Config) { c.Protocols = append(c.Protocols, vault.New(nil)) })
 	r := apitest.Call(t, n, "POST", "/v1/sys/mounts/kv", string(c.Token.Reveal()), plainMount)
 	if r.StatusCode != 400 || !strings.Contains(r.Text, "dsvctl log upgrade") {
