@@ -18,8 +18,8 @@ import (
 // folder.
 func nextLevel(t *testing.T) string {
 	t.Helper()
-	const declaration = "\nconst Level = %d\n"
-	source := filepath.Join(release.Root(t), "internal/meta/record.go")
+	const declaration = "\n\tNewest = %d\n"
+	source := filepath.Join(release.Root(t), "internal/format/format.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func nextLevel(t *testing.T) string {
 	var bin string
 	err = release.Locked(t, "next-level", func(dir string) error {
 		bin = filepath.Join(dir, "bin")
-		replacement := filepath.Join(dir, "record.go.txt")
+		replacement := filepath.Join(dir, "format.go.txt")
 		overlayFile := filepath.Join(dir, "overlay.json")
 		overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{source: replacement}})
 		if err != nil {

@@ -40,14 +40,15 @@ type world struct {
 	tasks sync.WaitGroup
 }
 
-// sqlNode has its store in SQLite, if the release can do that.
+// sqlNode has its store in SQLite.
 const sqlNode = 1
 
-func start(t *testing.T, old *release.Release) *world {
+// start runs a new cluster of the programs in a folder.
+func start(t *testing.T, bin string) *world {
 	t.Helper()
-	options := cluster.Options{Dir: t.TempDir(), Bin: old.Bin(t), Drain: time.Second}
+	options := cluster.Options{Dir: t.TempDir(), Bin: bin, Drain: time.Second}
 	options.Configure = func(c *cluster.Cluster, i int) error {
-		if i != sqlNode || !old.Extended() {
+		if i != sqlNode {
 			return nil
 		}
 		return (&servers.Server{Config: config.StoreConfig{Driver: "sqlite"}}).Assign(c, i)
@@ -200,59 +201,52 @@ func (w *world) restart(i int, bin string) {
 	w.goOn()
 }
 
-// TestRollingUpgrade replaces the nodes of each supported release by new ones under load, one after the other,
-// and takes one back. Clients notice nothing. New records are allowed only when all nodes understand them. A node
-// that is too old from then on waits, says why, and continues when it gets the right program.
+// TestRollingUpgrade replaces the nodes of the last release by new ones under load, one after the other, and takes two
+// back. Clients notice nothing. New records are allowed only when all nodes understand them. A node that is too old
+// from then on waits, says why, and continues when it gets the right program.
 func TestRollingUpgrade(t *testing.T) {
 	release.Require(t)
 	this := release.Tree.Bin(t)
 	after := nextLevel(t)
-	for _, old := range release.Tested() {
-		t.Run(old.Name, func(t *testing.T) {
+	// The last release may still run a cluster at the level of its predecessor, which has founded it.
+	for _, founder := range release.Supported[len(release.Supported)-2:] {
+		t.Run(fmt.Sprint("level ", founder.Level), func(t *testing.T) {
 			t.Parallel()
-			rollingUpgrade(t, old, this, after)
+			rollingUpgrade(t, founder, this, after)
 		})
 	}
 }
 
-// rollingUpgrade takes a release, and the folders of the programs of this tree and of this tree at the next level.
-func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
-	before := old.Bin(t)
-	w := start(t, old)
+// rollingUpgrade takes the release that founds the cluster, and the folders of the programs of this tree and of this
+// tree at the next level.
+func rollingUpgrade(t *testing.T, founder *release.Release, this, after string) {
+	before := release.Latest().Bin(t)
+	w := start(t, founder.Bin(t))
+	if founder != release.Latest() {
+		for i := range w.Nodes() {
+			w.restart(i, before)
+		}
+	}
 	fingerprint, err := w.Fingerprint()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.writeForLevel4()
-	var login dsv.Login
-	if old.Extended() {
-		w.useLevel4()
-		login = w.logIn()
-	}
-	var pass dsv.Secret
-	if old.HasLevel7() {
-		w.useLevel7()
-		pass = w.logInEndToEnd(fingerprint)
-	}
+	w.writeLabeled()
+	login := w.logIn()
+	w.writeLocked()
+	pass := w.logInEndToEnd(fingerprint)
 	for i := range w.Nodes() {
 		w.restart(i, after)
 	}
 	w.restart(0, before) // the way back
-	if old.Extended() {
-		w.restart(sqlNode, before)
-		w.checkLevel4()
-		w.checkLogin(login)
-		w.checkAuditLogs()
-		if old.HasLevel6() {
-			w.useEndToEnd(before, "mixed-versions", fingerprint)
-		}
-		if old.HasLevel7() {
-			w.checkLevel7(fingerprint, pass, w.logInEndToEnd(fingerprint))
-		}
-		w.restart(sqlNode, after)
-	} else {
-		w.level4IsRefused()
-	}
+	w.restart(sqlNode, before)
+	w.wantLevel(founder.Level)
+	w.checkLabeled()
+	w.checkLogin(login)
+	w.checkAuditLogs()
+	w.useEndToEnd(before, "mixed-versions", fingerprint)
+	w.checkLocked(fingerprint, pass, w.logInEndToEnd(fingerprint))
+	w.restart(sqlNode, after)
 	if out, err := w.upgrade(after); err == nil || !strings.Contains(out, "\n  n1 ") || strings.Contains(out, "n2 ") {
 		t.Fatalf("n1 is too old: %v\n%s", err, out)
 	}
@@ -263,34 +257,28 @@ func rollingUpgrade(t *testing.T, old *release.Release, this, after string) {
 	if out, err := w.upgrade(after); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	w.until("the level is in force", func() error {
-		s, err := w.all.Status(t.Context())
-		if err == nil && s.Level != format.Newest+1 {
+	w.wantLevel(format.Newest + 1)
+	w.checkLogin(login)
+	w.checkLocked(fingerprint, pass)
+	w.useEndToEnd(after, "later-level", fingerprint)
+	if founder == release.Latest() {
+		w.fallBehind(before, after)
+		w.fallBehind(this, after)
+	}
+	w.checkLabeled()
+	w.checkLocked(fingerprint, w.logInEndToEnd(fingerprint)) // The first pass may have rested on the disk that n1 has lost.
+	w.end()
+}
+
+func (w *world) wantLevel(level int) {
+	w.t.Helper()
+	w.until(fmt.Sprint("level ", level, " is in force"), func() error {
+		s, err := w.all.Status(w.t.Context())
+		if err == nil && s.Level != level {
 			err = fmt.Errorf("level %d", s.Level)
 		}
 		return err
 	})
-	if old.Extended() {
-		w.checkLogin(login)
-	} else {
-		w.useLevel4()
-	}
-	if old.HasLevel7() {
-		w.checkLevel7(fingerprint, pass)
-	}
-	w.useEndToEnd(after, "later-level", fingerprint)
-	// The other nodes must see through both: the tree's program tells them its level, and the release's may not.
-	if old.Extended() {
-		w.fallBehind(before, after)
-	}
-	if old == release.Latest() || long.Enabled() {
-		w.fallBehind(this, after)
-	}
-	w.checkLevel4()
-	if old.HasLevel7() { // The first pass may have rested on the disk that n1 has lost.
-		w.checkLevel7(fingerprint, w.logInEndToEnd(fingerprint))
-	}
-	w.end()
 }
 
 // fallBehind runs an outdated program on n1, first with its store and then with an empty disk, on which it reads the

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -11,57 +10,37 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-// level4Path is a secret that the old release writes, and that gets labels, limits and an expiry later.
-func (w *world) level4Path() dsv.Path { return w.path(len(w.told)) }
+// labeledPath is a secret with labels, limits, an expiry and versions in several states.
+func (w *world) labeledPath() dsv.Path { return w.path(len(w.told)) }
 
-func (w *world) writeForLevel4() {
-	for _, value := range []string{"1", "2", "3"} {
-		if _, err := w.all.Put(w.t.Context(), w.level4Path(), dsv.SecretOf([]byte(value)), nil); err != nil {
+func (w *world) writeLabeled() {
+	ctx, p := w.t.Context(), w.labeledPath()
+	must := func(_ any, err error) {
+		w.t.Helper()
+		if err != nil {
 			w.t.Fatal(err)
 		}
 	}
-}
-
-// askForLevel4 sends requests that need level 4 to the second node, and returns their errors.
-func (w *world) askForLevel4() (errs [4]error) {
-	ctx, c, p := w.t.Context(), w.client(1), w.level4Path()
+	for _, value := range []string{"1", "2", "3"} {
+		must(w.all.Put(ctx, p, dsv.SecretOf([]byte(value)), nil))
+	}
 	labels, _ := dsv.LabelsOf(map[string]string{"owner": "billing"})
-	_, errs[0] = c.SetMetadata(ctx, p, dsv.MetadataChange{Labels: labels}, nil)
-	_, errs[1] = c.SetLimits(ctx, p.NS, dsv.LimitsChange{MaxVersions: new(int64(3))}, nil)
-	_, errs[2] = c.DeleteVersions(ctx, p, []uint64{2}, nil)
-	_, errs[3] = c.Put(ctx, p, dsv.SecretOf([]byte("{}")), &client.WriteOptions{JSON: true, TTL: time.Hour})
-	return errs
+	must(w.all.SetMetadata(ctx, p, dsv.MetadataChange{Labels: labels}, nil))
+	must(w.all.SetLimits(ctx, p.NS, dsv.LimitsChange{MaxVersions: new(int64(3))}, nil))
+	must(w.all.DeleteVersions(ctx, p, []uint64{2}, nil))
+	must(w.all.Put(ctx, p, dsv.SecretOf([]byte("{}")), &client.WriteOptions{JSON: true, TTL: time.Hour}))
 }
 
-func (w *world) level4IsRefused() {
-	for i, err := range w.askForLevel4() {
-		if err == nil || !strings.Contains(err.Error(), "dsvctl log upgrade") {
-			w.t.Errorf("request %d before the level is raised: %v", i, err)
-		}
-	}
-}
-
-func (w *world) useLevel4() {
-	c := w.client(1)
-	w.until("n2 has applied the level", func() error {
-		_, err := c.SetMetadata(w.t.Context(), w.level4Path(), dsv.MetadataChange{}, nil)
-		return err
-	})
-	if errs := w.askForLevel4(); errs != [len(errs)]error{} {
-		w.t.Fatal(errs)
-	}
-}
-
-// checkLevel4 reads at every node what useLevel4 has made of the old versions.
-func (w *world) checkLevel4() {
+// checkLabeled reads at every node what writeLabeled has written.
+func (w *world) checkLabeled() {
 	for i := range w.Nodes() {
 		c := w.client(i)
 		for version, want := range map[uint64]dsv.Code{1: dsv.CodeDestroyed, 2: dsv.CodeDeleted, 3: ""} {
-			if _, err := c.Get(w.t.Context(), w.level4Path(), &dsv.ReadOptions{Version: version}); dsv.CodeOf(err) != want {
+			if _, err := c.Get(w.t.Context(), w.labeledPath(), &dsv.ReadOptions{Version: version}); dsv.CodeOf(err) != want {
 				w.t.Errorf("%s reads version %d: %v, want the code %q", w.NodeID(i), version, err, want)
 			}
 		}
-		f, err := c.Get(w.t.Context(), w.level4Path(), nil)
+		f, err := c.Get(w.t.Context(), w.labeledPath(), nil)
 		if err != nil || f.Version != 4 || !f.JSON || f.Expires.IsZero() || f.Labels.Get("owner") != "billing" {
 			w.t.Errorf("%s reads %+v: %v", w.NodeID(i), f, err)
 		}
@@ -113,7 +92,7 @@ func (w *world) checkLogin(login dsv.Login) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if _, err := c.Get(w.t.Context(), w.level4Path(), nil); err != nil {
+		if _, err := c.Get(w.t.Context(), w.labeledPath(), nil); err != nil {
 			w.t.Errorf("%s refuses the login from before the upgrade: %v", w.NodeID(i), err)
 		}
 		c.Close()

@@ -9,8 +9,8 @@ import (
 // lockedPath is a secret in a namespace that the old release locks.
 func (w *world) lockedPath() dsv.Path { return w.path(len(w.told) + 1) }
 
-// useLevel7 locks a namespace with a secret, and sets up an end-to-end issuer.
-func (w *world) useLevel7() {
+// writeLocked locks a namespace with a secret, and sets up an end-to-end issuer.
+func (w *world) writeLocked() {
 	p := w.lockedPath()
 	if _, err := w.all.Put(w.t.Context(), p, dsv.SecretOf([]byte("kept")), nil); err != nil {
 		w.t.Fatal(err)
@@ -21,7 +21,7 @@ func (w *world) useLevel7() {
 	w.addIssuer("jobs-e2e", "--end-to-end")
 }
 
-// logInEndToEnd returns a pass of the issuer of useLevel7.
+// logInEndToEnd returns a pass of the issuer of writeLocked.
 func (w *world) logInEndToEnd(fingerprint string) dsv.Secret {
 	w.t.Helper()
 	c, err := e2e.New(client.Config{Endpoints: w.Endpoints(), Fingerprint: fingerprint})
@@ -37,8 +37,8 @@ func (w *world) logInEndToEnd(fingerprint string) dsv.Secret {
 	return login.Token
 }
 
-// checkLevel7 has every node refuse to purge the locked secret, and reads it with each pass.
-func (w *world) checkLevel7(fingerprint string, passes ...dsv.Secret) {
+// checkLocked has every node refuse to purge the locked secret, and reads it with each pass.
+func (w *world) checkLocked(fingerprint string, passes ...dsv.Secret) {
 	w.t.Helper()
 	for i := range w.Nodes() {
 		if _, err := w.client(i).Purge(w.t.Context(), w.lockedPath(), nil); dsv.CodeOf(err) != dsv.CodeLocked {
