@@ -105,10 +105,9 @@ type Version struct {
 	ImportedBy string `json:"imported_by,omitempty"`
 	Stolen     bool   `json:"stolen,omitempty"` // the version is exposed by compromised nodes, as in Name
 
-	Exposure Exposure `json:"exposure,omitempty"` // set with Stolen, from format level 7 on
+	Exposure Exposure `json:"exposure,omitempty"` // set with Stolen
 
-	// WasStolen is Stolen for a destroyed version: compromised nodes would expose it if it still existed. It is set
-	// from format level 7 on.
+	// WasStolen is Stolen for a destroyed version: compromised nodes would expose it if it still existed.
 	WasStolen bool `json:"was_stolen,omitempty"`
 }
 
@@ -120,8 +119,7 @@ type History struct {
 	Authors   map[string]string `json:"authors,omitempty"` // the token name of each author, even if the token was revoked
 	Position  Position          `json:"-"`
 
-	// PurgedStolen says that compromised nodes would expose a version that this name had before a purge or a move. It is
-	// set from format level 7 on.
+	// PurgedStolen says that compromised nodes would expose a version that this name had before a purge or a move.
 	PurgedStolen bool `json:"purged_stolen,omitempty"`
 }
 
@@ -181,7 +179,7 @@ type Names struct {
 	Position  Position      `json:"-"`
 	Lag       time.Duration `json:"-"`
 
-	// Moves comes with ListOptions.SyncMarks, from format level 7 on. It has the new names that the caller may see.
+	// Moves comes with ListOptions.SyncMarks. It has the new names that the caller may see.
 	Moves []Move `json:"moves,omitempty"`
 }
 

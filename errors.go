@@ -304,7 +304,7 @@ func (p Problem) AsError(status int) *Error {
 	return e
 }
 
-// Gone says why a name that had a value no longer has one. It goes with CodeNotFound, from format level 7 on, and is
+// Gone says why a name that had a value no longer has one. It goes with CodeNotFound, and is
 // empty for a secret that never existed or was only deleted. A later release may add reasons.
 type Gone string
 

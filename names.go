@@ -63,8 +63,7 @@ func (n Namespace) MarshalText() ([]byte, error) { return []byte(n.s), nil }
 // IsZero reports whether n is the zero value.
 func (n Namespace) IsZero() bool { return n.s == "" }
 
-// Extended reports whether n has a %XX, or exceeds MaxSegments or MaxSegment. A cluster stores such
-// names once its log has level 4.
+// Extended reports whether n has a %XX, or exceeds MaxSegments or MaxSegment.
 func (n Namespace) Extended() bool {
 	for segment := range strings.SplitSeq(n.s, "/") {
 		if len(segment) > MaxSegment {

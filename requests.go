@@ -62,13 +62,12 @@ type Op struct {
 
 	// IfUnchangedSince is the Position of a read, as text. A write with it is refused if anything of the secret has
 	// changed since, or if the log was rebuilt. Unlike IfVersion, it also notices another secret under the same name.
-	// It needs format level 7, or level 6 for a delete, for a purge and with SyncMark.
 	IfUnchangedSince string `json:"if_unchanged_since,omitempty"`
 
 	// SyncMark marks an import, destroy, purge or set_metadata in a batch as a step that keeps a copy up to date with a
 	// secret elsewhere. It is a text of the importer's choice, which the secret keeps until any write without one. Such
 	// a step is allowed only on a secret that has a mark or does not exist. It may have IfUnchangedSince, and needs the
-	// right import and format level 6.
+	// right import.
 	SyncMark string `json:"sync_mark,omitempty"`
 }
 
@@ -403,9 +402,9 @@ type LimitsChange struct {
 	MaxVersions *int64 `json:"max_versions,omitempty"`
 	TTLSeconds  *int64 `json:"ttl_seconds,omitempty"`
 	CASRequired *bool  `json:"cas_required,omitempty"`
-	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace; it needs format level 7
+	NoDestroy   *bool  `json:"no_destroy,omitempty"` // only of a namespace
 
-	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret. It needs format level 7.
+	// SyncMark is for the limits of a namespace what Op.SyncMark is for a secret.
 	SyncMark string `json:"sync_mark,omitempty"`
 }
 
@@ -451,7 +450,7 @@ type ImportedVersion struct {
 	// Op.Due are applied.
 	Amend bool `json:"amend,omitempty"`
 
-	Exposure Exposure `json:"exposure,omitempty"` // as in Version; it needs format level 7
+	Exposure Exposure `json:"exposure,omitempty"` // as in Version
 }
 
 // MaxMountDescription is the longest description of a mount, in bytes.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// Label, on a rotation record, attaches it to its secret. Nodes enforce it, and from format level 7 on only a purge
+	// Label, on a rotation record, attaches it to its secret. Nodes enforce it, and only a purge
 	// removes it.
 	Label = "dsv.attached-under"
 	// RotationRecordLabel, on a secret, tells commands where its rotation record is. Nodes ignore it.

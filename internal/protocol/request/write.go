@@ -22,8 +22,7 @@ type Meta struct {
 	IdempotencyKey string    // "" = none
 	RequestedAt    time.Time // stored with the version; has no effect on the outcome
 
-	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold. They are
-	// ignored at format level 1.
+	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold.
 	Preconditions []Precondition
 
 	// KeepSame leaves a current version with the same value as it is, even if a limit would renew its expiry.
