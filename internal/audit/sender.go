@@ -189,7 +189,7 @@ type round struct {
 	cluster Cluster
 	members []dsv.NodeID // sorted
 	final   bool         // the node stops or leaves, so it waits for no unreachable member
-	// inventories lacks the members that did not answer. A member of an earlier release has an empty one.
+	// inventories lacks the members that did not answer.
 	inventories map[dsv.NodeID]*auditpb.Response
 
 	began      time.Time
@@ -273,11 +273,7 @@ func (r *round) fetchInventories(ctx context.Context) (heads []*auditpb.Head) {
 		if member == r.log.cfg.Node {
 			return
 		}
-		response, err := r.cluster.Query(ctx, member, request)
-		if IsUnsupportedQuery(err) {
-			response = &auditpb.Response{}
-		}
-		responses[i] = response
+		responses[i], _ = r.cluster.Query(ctx, member, request) // A member without a response counts as unreachable.
 	})
 	r.inventories = map[dsv.NodeID]*auditpb.Response{}
 	live := map[ChainName]bool{}
@@ -302,11 +298,6 @@ func (r *round) fetchInventories(ctx context.Context) (heads []*auditpb.Head) {
 		}
 	}
 	return heads
-}
-
-// IsUnsupportedQuery reports whether err is how a node of an earlier release refuses the query for its inventory.
-func IsUnsupportedQuery(err error) bool {
-	return err != nil && (dsv.KindOf(err) == dsv.KindDenied || dsv.KindOf(err) == dsv.KindInvalid)
 }
 
 // isLive reports whether a chain's node answers, and may still append to it.

@@ -89,7 +89,7 @@ func (c *auditCheck) findings() []*health.Finding {
 		case p.Kind == dsv.AuditSilent && p.Found.Before(report.Time):
 			named[p.Node] = true
 			findings = append(findings, health.AuditCheckFailed.Newf(
-				"the audit records of %s could not be checked since %s: it was down, or runs release 0.5 or earlier", p.Node, found))
+				"the audit records of %s could not be checked since %s, because it did not answer", p.Node, found))
 		case p.Kind != dsv.AuditSilent && time.Since(p.Found) < auditWarningTime:
 			named[p.Node] = true
 			findings = append(findings, health.AuditCheckFailed.Newf(

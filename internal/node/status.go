@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/gossip"
 	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
@@ -94,7 +95,7 @@ func (p nodeView) Placement() (placement.Zones, dsv.KeeperSet) {
 
 func (p nodeView) StartState(id dsv.NodeID) status.StartState {
 	gossiped := p.n.gossip.Member(id)
-	return status.StartState{Level: gossiped.Level, Waiting: gossiped.Waiting}
+	return status.StartState{Level: format.Level(gossiped.Level), Waiting: gossiped.Waiting}
 }
 
 func (p nodeView) Copy(id dsv.NodeID) divergence.Copy {

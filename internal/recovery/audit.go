@@ -38,8 +38,7 @@ func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 }
 
 // HandOverAudit tells a node that it is about to be removed, so that it copies its last audit records to another
-// member, and serves no readers for a moment. It returns how many audit records still wait for a copy. Earlier versions
-// answer with an error.
+// member, and serves no readers for a moment. It returns how many audit records still wait for a copy.
 func (n *Client) HandOverAudit(ctx context.Context) (waiting int, err error) {
 	r, err := n.report(ctx, request{Want: wantAudit})
 	return r.Missing, err

@@ -58,7 +58,7 @@ func (n *Client) FreshReport(ctx context.Context) (Report, error) {
 }
 
 // Leave is Report, but first the node leaves a generation of the log for good, even if Kafka shows that generation
-// again. Earlier versions only report.
+// again.
 func (n *Client) Leave(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, request{Want: wantReport, Leave: true, Generation: generation})
 }
@@ -71,7 +71,7 @@ func (n *Client) NextLog(ctx context.Context, generation int) (Report, error) {
 }
 
 // MayClose fails unless each partition that is still open accepts a record from the node, and the node can apply
-// records. Earlier versions test nothing.
+// records.
 func (n *Client) MayClose(ctx context.Context) error {
 	_, err := n.report(ctx, request{Want: wantReport, Closing: true})
 	return err

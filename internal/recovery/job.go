@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"net"
 	"strings"
 	"time"
@@ -77,9 +76,6 @@ type Advice struct {
 // Advise tells the node what its backup job has found, and asks what the job is to do.
 func (n *Client) Advise(ctx context.Context, place Place) (Advice, error) {
 	r, err := n.report(ctx, request{Want: wantAdvice, Place: place})
-	if errors.Is(err, errNeedsOperator) {
-		return Advice{}, fmt.Errorf("%s runs release 0.5 or earlier, so this job waits for its upgrade", n.ID)
-	}
 	r.Advice.Due = printableLine(r.Advice.Due)
 	return r.Advice, err
 }

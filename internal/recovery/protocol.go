@@ -75,7 +75,6 @@ var (
 	// ErrOperatorKey is the answer of a node on which the operator's key was replaced, or is not active yet.
 	ErrOperatorKey = errors.New("this is not signed by an operator key that this node accepts: " +
 		"if it was off while that key was made, use the other one")
-	// errNeedsOperator is also the answer to a token that asks for something which the node does not know.
 	errNeedsOperator = errors.New("this needs an operator key")
 )
 
@@ -88,8 +87,6 @@ func decodeError(text string) error {
 		return ErrEmptyNode
 	case ErrOperatorKey.Error():
 		return ErrOperatorKey
-	case errNeedsOperator.Error():
-		return errNeedsOperator
 	}
 	return fmt.Errorf("it says %#q", text) // The quotes keep a hostile node from posing as the tool's own advice.
 }

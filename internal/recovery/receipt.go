@@ -15,8 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
-// receipt is the frame with which a client confirms that it has stored a backup. Earlier versions send none, and
-// ignore it.
+// receipt is the frame with which a client confirms that it has stored a backup.
 const receipt = "stored"
 
 // receiptTimeout leaves a job the time to read a large backup back.

@@ -20,13 +20,13 @@ import (
 // Report describes what a node has applied. It names a partition by its index in Starts; see PartitionAt. ReadToEnd,
 // Starts, the undecided changes, Damaged, Outvoted and NotStarted are set only if Follows is false.
 type Report struct {
-	Level      uint32 `json:"level"`      // of the records that the node understands
-	Generation int    `json:"generation"` // of the log that it follows
-	Epoch      uint64 `json:"epoch"`      // of the CONFIG that it has read in the control topic
-	Follows    bool   `json:"follows"`    // it reads that log, or may do so again
-	InSync     bool   `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
-	Missing    int    `json:"lacks"`      // shards that it knows to be missing
-	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
+	Level      format.Level `json:"level"`      // of the records that the node understands
+	Generation int          `json:"generation"` // of the log that it follows
+	Epoch      uint64       `json:"epoch"`      // of the CONFIG that it has read in the control topic
+	Follows    bool         `json:"follows"`    // it reads that log, or may do so again
+	InSync     bool         `json:"whole"`      // it has all its shards, as far as it has read: see Client.FreshReport
+	Missing    int          `json:"lacks"`      // shards that it knows to be missing
+	Restored   bool         `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
 	// ReadToEnd lists the partitions that the node has read to the end of a closed log.
 	ReadToEnd []int `json:"ends"`
@@ -50,14 +50,14 @@ type Report struct {
 	Error string `json:"error"`
 
 	Brokers []string `json:"brokers"`           // see Client.NextLog
-	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers; earlier versions leave it empty
+	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers
 	Managed []string `json:"managed,omitempty"` // the topic settings that the node leaves to Brokers
 	// MissingKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
 	MissingKeepers int `json:"lacks_keepers"`
 
 	Advice Advice `json:"advice,omitzero"` // see Client.Advise
 
-	// Clock is the node's time when it sent the report, in microseconds. Earlier versions leave it 0.
+	// Clock is the node's time when it sent the report, in microseconds.
 	Clock int64 `json:"clock_us,omitempty"`
 	// ClockLead is how far Clock was ahead of the receiver's clock.
 	ClockLead time.Duration `json:"-"`
@@ -170,7 +170,7 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 		}
 		if stop.Reason == state.Outvoted {
 			r.Outvoted[i] = start
-			start = meta.LogStart{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
+			start = meta.LogStart{} // No rebuild may take this snapshot as one that counts.
 		}
 		r.Starts = append(r.Starts, start)
 		if stop.Reason == state.RecordsLost {

@@ -64,12 +64,11 @@ func (f faultyFile) Sync() error {
 
 type node struct {
 	*audit.Log
-	cfg     audit.Config
-	volume  *faulty
-	key     byte
-	down    bool
-	earlier bool // it answers like a release without copies
-	lie     func(*auditpb.Response)
+	cfg    audit.Config
+	volume *faulty
+	key    byte
+	down   bool
+	lie    func(*auditpb.Response)
 }
 
 func (n *node) start() {
@@ -170,9 +169,6 @@ func (c *cluster) Query(ctx context.Context, id dsv.NodeID, q *auditpb.Request) 
 	c.mu.Unlock()
 	if down {
 		return nil, errors.New("down")
-	}
-	if n.earlier && (q.GetInventory() != nil || q.GetPart() != nil) {
-		return nil, dsv.Invalid("question", "is not one this node knows")
 	}
 	response, err := n.Serve(ctx, c, c.scope, q)
 	if err == nil && lie != nil {

@@ -284,7 +284,7 @@ func TestAMovedStoreIsNoGap(t *testing.T) {
 // Without Replicate, the nodes save no origin, like those of an earlier release.
 func TestTheOriginOfAnEarlierReleasesChain(t *testing.T) {
 	for _, newDisks := range []bool{false, true} {
-		bubble(t, func(n *node) { n.earlier = true }, func(t *testing.T, c *cluster) {
+		bubble(t, nil, func(t *testing.T, c *cluster) {
 			time.Sleep(time.Second)
 			c.written = time.Now()
 			want := whole
@@ -295,10 +295,10 @@ func TestTheOriginOfAnEarlierReleasesChain(t *testing.T) {
 					want = "complete false, reads false, n1 ended, n2 ended, n3 ended, n4 ended, n5 ended"
 				}
 			}
-			same(t, "before the upgrade", c.summary(dsv.AuditFilter{}), want)
+			same(t, "before a restart", c.summary(dsv.AuditFilter{}), want)
 			for _, n := range c.nodes {
-				n.whileStopped(func() { n.earlier = false })
-				same(t, "after the upgrade of a node", c.summary(dsv.AuditFilter{}), want)
+				n.whileStopped(func() {})
+				same(t, "after the restart of a node", c.summary(dsv.AuditFilter{}), want)
 			}
 		})
 	}
@@ -398,18 +398,6 @@ func TestMembersWithoutRoomRefuseCopies(t *testing.T) {
 		pause(2 * time.Second)
 		s := r.nodes["n1"].Status()
 		same(t, "copies, copying, refused", fmt.Sprint(r.copiesOf("n1"), s.Copying, s.Refused), "[] false true")
-	})
-}
-
-func TestAMemberOfAnEarlierRelease(t *testing.T) {
-	withCopies(t, func(n *node) { n.earlier = n.cfg.Node == "n2" }, func(t *testing.T, r *replicating) {
-		r.stops["n2"]()
-		r.fetch(readOf("app", "a", "K"))
-		r.stop("n1")
-		r.startWithNewDisk("n1")
-		same(t, "the next member stands in", fmt.Sprint(r.copiesOf("n1")), "[n1 n3]")
-		same(t, "reads", r.summary(dsv.AuditFilter{}), "K*1 "+whole)
-		same(t, "exported", newExporter().catchUp(r.cluster), "4")
 	})
 }
 

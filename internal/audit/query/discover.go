@@ -99,10 +99,7 @@ func (c *knownChain) needs(s *source) bool {
 // inventory fetches a member's inventory, whose first holding is the member's own chain. It returns nil on failure.
 func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Response {
 	request := &auditpb.Request{Question: &auditpb.Request_Inventory{Inventory: &auditpb.Inventory{}}}
-	response := q.queryMember(ctx, member, request, audit.IsUnsupportedQuery)
-	if response == nil {
-		response = q.inventoryOfEarlierRelease(ctx, member)
-	}
+	response := q.queryMember(ctx, member, request, nil)
 	if response == nil {
 		return nil
 	}
@@ -115,29 +112,6 @@ func (q *Query) inventory(ctx context.Context, member dsv.NodeID) *auditpb.Respo
 	defer q.mu.Unlock()
 	q.silent[member] = dsv.Invalid("inventory", "is malformed")
 	return nil
-}
-
-// inventoryOfEarlierRelease builds the inventory of a member that cannot return one, and has only its own chain. Every
-// response names that chain, and an export from its first record shows whether some records are gone.
-func (q *Query) inventoryOfEarlierRelease(ctx context.Context, member dsv.NodeID) *auditpb.Response {
-	nothing := &auditpb.Request_Related{Related: &auditpb.Related{}}
-	named := q.queryMember(ctx, member, &auditpb.Request{Question: nothing}, nil)
-	if named == nil {
-		return nil
-	}
-	query := &auditpb.Export{Filter: &auditpb.Filter{Until: 1}, After: &auditpb.Bookmark{Chain: named.Chain}}
-	exported := q.queryMember(ctx, member, &auditpb.Request{Question: &auditpb.Request_Export{Export: query}}, nil)
-	if exported == nil {
-		return nil
-	}
-	first, _ := audit.IsFirstChain(q.cfg.Cluster, member, named.Since)
-	return &auditpb.Response{Holdings: []*auditpb.Holding{{
-		Name:    &auditpb.ChainName{Node: string(member), Chain: named.Chain},
-		Bounds:  &auditpb.Bounds{First: first},
-		Began:   named.Since,
-		Since:   named.Since,
-		Dropped: len(exported.Problems) > 0,
-	}}}
 }
 
 func (q *Query) chain(name audit.ChainName) *knownChain {

@@ -46,8 +46,7 @@ func (r *report) addDisagreement() {
 }
 
 // copyOf returns what is known of another member's copy of the log. The member's own response takes precedence, because
-// gossip can be forged, and nodes up to release 0.5 do not gossip this. Gossip is the fallback, since only it reaches a
-// member whose store this node does not know.
+// gossip can be forged. Gossip is the fallback, since only it reaches a member whose store this node does not know.
 func (r *report) copyOf(m dsv.MemberStatus) divergence.Copy {
 	info := r.memberInfos[m.Node]
 	if len(info.GetPartitions()) == 0 || info.Partitions[0].Offset < 0 {

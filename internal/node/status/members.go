@@ -135,7 +135,7 @@ func (r *report) applyInfo(m *dsv.MemberStatus, info *wire.Info, applied int64) 
 	m.SettingsRevision = info.Settings
 
 	// With an older CONFIG, the member may not know that it is a holder.
-	hasConfig := info.Epoch == 0 || info.Epoch >= r.Partitions.Config().Epoch
+	hasConfig := info.Epoch >= r.Partitions.Config().Epoch
 	m.Whole = info.InSync && hasConfig && !slices.ContainsFunc(info.Partitions, r.Sync.Differs)
 
 	// A stalled member with older settings than this node would make each request wait for them, so it counts as

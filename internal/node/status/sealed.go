@@ -4,17 +4,15 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/node/health"
 )
 
 // StartState is what a member gossips about itself before it serves. It is zero if the member has reported nothing.
 type StartState struct {
-	Level   int    // the highest format level that it understands
-	Waiting string // the id of the finding that says why it is sealed
+	Level   format.Level // the highest format level that it understands
+	Waiting string       // the id of the finding that says why it is sealed
 }
-
-// lastLevelWithoutStartState is the highest format level of any version of DSV that gossips no StartState.
-const lastLevelWithoutStartState = 5
 
 // sealReason explains why a member is sealed. The texts are this node's own, since a compromised member could otherwise
 // give advice about others.
@@ -30,11 +28,8 @@ type sealReason struct {
 const adviceOnSealed = "To see the cause, run dsvctl status --addr with that node's address, unless the node may have been stolen."
 
 var (
-	sealStarting   = sealReason{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
-	sealUnreported = sealReason{", or still starting (its older version of DSV does not report which)",
-		"%s are sealed, or still starting (their older version of DSV does not report which)", health.MemberSealed,
-		"To see its progress, or whether its version is too old, run dsvctl status --addr with its address, unless the node may have been stolen."}
-	sealTooOld = sealReason{", since its version of DSV is too old for the cluster's format level",
+	sealStarting = sealReason{", or still starting", "%s are sealed, or still starting", health.MemberSealed, ""}
+	sealTooOld   = sealReason{", since its version of DSV is too old for the cluster's format level",
 		"%s are sealed, since their versions of DSV are too old for the cluster's format level", health.VersionTooOld, ""}
 	sealStuck = sealReason{", and cannot finish starting for now",
 		"%s are sealed, and cannot finish starting for now", health.MemberSealed, adviceOnSealed}
@@ -52,18 +47,11 @@ var sealReasons = map[string]sealReason{
 
 // sealReasonOf returns why a member is sealed.
 func (r *report) sealReasonOf(m dsv.MemberStatus) sealReason {
-	return explainSeal(r.NodeView.StartState(m.Node), m.Software != "", r.st.Level)
-}
-
-// explainSeal returns why a member is sealed, given its StartState, whether it has gossiped at all, and the active
-// format level.
-func explainSeal(start StartState, gossiped bool, level int) sealReason {
-	switch {
-	case start.Level == 0 && !gossiped:
+	start := r.NodeView.StartState(m.Node)
+	if start.Level == 0 && m.Software == "" { // It has not gossiped yet.
 		return sealStarting
-	case start.Level == 0 && level <= lastLevelWithoutStartState:
-		return sealUnreported
-	case start.Level < level:
+	}
+	if !start.Level.Includes(format.Level(r.st.Level)) {
 		return sealTooOld
 	}
 	if known, ok := sealReasons[start.Waiting]; ok {
@@ -78,4 +66,6 @@ func (s sealReason) finding(m dsv.MemberStatus) *health.Finding {
 }
 
 // tooOld reports whether a member that responds does not understand the active format level.
-func (r *report) tooOld(m dsv.MemberStatus) bool { return 0 < m.Level && m.Level < r.st.Level }
+func (r *report) tooOld(m dsv.MemberStatus) bool {
+	return m.Level != 0 && !format.Level(m.Level).Includes(format.Level(r.st.Level))
+}

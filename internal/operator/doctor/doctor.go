@@ -54,7 +54,7 @@ type Result struct {
 // Report has the results of one machine. Its times are by that machine's clock.
 type Report struct {
 	Machine string    `json:"machine"`
-	Version string    `json:"version,omitempty"` // The machine's dsvctl tells it from release 0.4 on.
+	Version string    `json:"version,omitempty"`
 	Began   time.Time `json:"began"`
 	Ended   time.Time `json:"ended"`
 	Results []Result  `json:"results"`

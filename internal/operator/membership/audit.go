@@ -26,8 +26,7 @@ func awaitAuditCopies(ctx context.Context, d *setup.Directory, nodes []*reports.
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			d.Printf("WARNING: %s has not handed over its audit records, since it is down or of an earlier release: "+
-				"see docs/operate/audit.md", old)
+			d.Printf("WARNING: %s has not handed over its audit records, since it does not answer: see docs/operate/audit.md", old)
 			return nil
 		case waiting == 0:
 			return nil
