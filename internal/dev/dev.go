@@ -106,6 +106,11 @@ func (c *Cluster) start(ctx, keepersCtx context.Context) error {
 	if err := prepare(ctx); err != nil {
 		return err
 	}
+	if !c.opt.Memory {
+		if err := c.raiseLevel(ctx); err != nil { // The nodes must run all the same, as for dsvctl log rebuild.
+			c.opt.Logger.Warn("the format level could not be checked or raised", "err", err)
+		}
+	}
 	for _, k := range c.topo.Keepers.Keepers {
 		if err := c.startKeeper(keepersCtx, k); err != nil {
 			return err

@@ -31,6 +31,9 @@ const (
 	First = 1
 	// OldestWritable is the lowest level that nodes serve fully. See [Level.CheckWritable].
 	OldestWritable = 7
+	// OldestPeer is the highest level that release 0.6 understands. No node of an earlier release may run beside a node
+	// of this one.
+	OldestPeer = 8
 	// Newest is the highest level that this release understands, and the level of a new cluster.
 	Newest = 9
 )

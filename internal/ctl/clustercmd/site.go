@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/doctor"
@@ -219,7 +220,7 @@ func (d directory) Bundle(host string) ([]byte, error) {
 	return d.Directory.Bundle(MachinesAt(d.Directory, []string{host})[0])
 }
 
-func (d directory) Level() int {
+func (d directory) Level() format.Level {
 	_, newest, _ := d.KnownConfigs() // If the file is damaged, the nodes still tell their level.
-	return int(newest.Level)
+	return newest.Level
 }

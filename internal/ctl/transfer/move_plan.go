@@ -11,11 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
-
-// moveLevel is the format level from which a move keeps the mark of an exposure.
-const moveLevel = 7
 
 // Move renames secrets in one cluster: it imports each under its new name, compares, and purges the old one.
 // It keeps no state of its own, and never removes anything at the target. Call Plan, and then Run.
@@ -158,8 +156,8 @@ func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err e
 		return faultOf(s.From, dsv.CodeNotFound, "does not exist: it %s", s.History.Vacated), nil
 	case origin == nil:
 		return faultOf(s.From, dsv.CodeNotFound, "does not exist: check the name, or whether it has moved already"), nil
-	case origin.Metadata.Level < moveLevel:
-		return nil, dsv.Invalid("", "a move needs format level 7: upgrade all nodes, then run dsvctl log upgrade")
+	case !format.Level(origin.Metadata.Level).Has(format.Exposure): // The copy would lose the mark of an exposure.
+		return nil, format.Level(origin.Metadata.Level).Require(format.Exposure, "")
 	case origin.Metadata.Importing:
 		return faultOf(s.From, dsv.CodeImporting, "is not complete: first finish the import or the move that is creating it"), nil
 	case len(hidden) > 0 && !m.DropDeleted:

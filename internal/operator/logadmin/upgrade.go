@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/version"
 	"github.com/dsvault/dsv/internal/format"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/configlog"
 	"github.com/dsvault/dsv/internal/operator/reports"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -26,7 +27,7 @@ func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, co
 	}
 	defer l.Close()
 	next := l.Found.Config
-	isDue := next.Level < format.Newest
+	isDue := !next.Level.Includes(format.Newest)
 	if isDue {
 		if err := checkLevels(ctx, d, key, next.Members); err != nil {
 			return err
@@ -48,6 +49,30 @@ func Upgrade(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey, co
 	return err
 }
 
+// RaiseToWritable gives the next CONFIG the lowest level that takes writes, and reports whether it had a lower one. It goes
+// no higher, because a later level may refuse what works today, and only Upgrade asks the operator about that.
+func RaiseToWritable(next *meta.Config) bool {
+	if next.Level.CheckWritable() == nil {
+		return false
+	}
+	next.Level, next.Software = format.OldestWritable, version.Software()
+	return true
+}
+
+// MakeWritable activates the level of RaiseToWritable. It asks no node, so all of them must run this release.
+func MakeWritable(ctx context.Context, d *setup.Directory, key ed25519.PrivateKey) error {
+	l, err := configlog.Open(ctx, d, "dsvctl log upgrade", key)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	next := l.Found.Config
+	if !RaiseToWritable(&next) {
+		return l.Spread(ctx) // An earlier run may have come so far.
+	}
+	return l.Activate(ctx, next, key)
+}
+
 // checkLevels returns an error that names each member which does not understand the records of this version.
 func checkLevels(ctx context.Context, d *setup.Directory, key []byte, members []dsv.NodeID) error {
 	nodes, err := reports.Nodes(d, key)
@@ -63,7 +88,7 @@ func checkLevels(ctx context.Context, d *setup.Directory, key []byte, members []
 			lack = append(lack, fmt.Sprintf("%s is a member that %s does not have", m, setup.TopologyFile))
 		case nodes[i].Err != nil:
 			lack = append(lack, fmt.Sprintf("%s did not report which format level it supports: %v", m, nodes[i].Err))
-		case nodes[i].Level < format.Newest:
+		case !nodes[i].Level.Includes(format.Newest):
 			lack = append(lack, fmt.Sprintf("%s supports only format level %d", m, nodes[i].Level))
 		}
 	}

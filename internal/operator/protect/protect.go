@@ -63,8 +63,8 @@ func activatePrefixes(
 // newlyProtected returns those of the prefixes that a CONFIG does not cover, or why its successor cannot.
 func newlyProtected(conf meta.Config, prefixes dsv.Protected) (dsv.Protected, error) {
 	added := slices.DeleteFunc(slices.Clone(prefixes), conf.Protected.Covers)
-	if len(added) > 0 && !conf.Level.Has(format.Protected) {
-		return nil, dsv.Invalid("", "a protected prefix needs format level 6: upgrade all nodes, then run dsvctl log upgrade")
+	if err := conf.Level.Require(format.Protected, "PREFIX"); err != nil {
+		return nil, err
 	}
 	return added, meta.CheckProtected(conf.Protected.With(added...))
 }
@@ -134,10 +134,6 @@ func AfterRestore(t *setup.Topology, conf meta.Config) (dsv.Protected, error) {
 	wanted, err := setup.ParseProtected(t.Protected)
 	if err != nil {
 		return nil, err
-	}
-	if len(wanted) > 0 && !conf.Level.Has(format.Protected) {
-		return nil, dsv.Invalid("BACKUP", "is from before level 6, so the restore cannot protect "+wanted.String()+
-			". Remove the setting protected from the topology, and afterwards run dsvctl log upgrade and dsvctl protect")
 	}
 	all := conf.Protected.With(wanted...)
 	return all, meta.CheckProtected(all)

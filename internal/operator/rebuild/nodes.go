@@ -156,7 +156,7 @@ func (b *rebuild) checkNode(ctx context.Context, n *reported, generation int) er
 		return fmt.Errorf("%s: its %s names %q, and the new log is made at %s. Put those brokers into log.brokers there, "+
 			"without restarting the node. If another copy of this directory has moved the log, use that copy instead",
 			n.ID, setup.ConfigFile, strings.Join(next.Brokers, ","), strings.Join(brokers, ","))
-	case next.Topics != "" && next.Topics != topics:
+	case next.Topics != topics:
 		return fmt.Errorf("%s would look for topics that begin with %q, and the new ones begin with %q. "+
 			"Write the same topic_prefix into %s and into its %s, without restarting the node",
 			n.ID, next.Topics, topics, setup.TopologyFile, setup.ConfigFile)

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/operator/failure"
+	"github.com/dsvault/dsv/internal/operator/logadmin"
 	"github.com/dsvault/dsv/internal/operator/logio"
 	"github.com/dsvault/dsv/internal/operator/protect"
 	"github.com/dsvault/dsv/internal/operator/setup"
@@ -314,19 +315,22 @@ func (p *phases) writeNewLog(ctx context.Context) (err error) {
 	return p.log.fill(ctx, p.signed, settings, p.from)
 }
 
-// resetCredentials is the part of writeNewLog for a restore. It puts the members' new keys and the protected prefixes
-// into the next CONFIG. It also revokes the tokens and bindings of the backups, since any of them may have been revoked
-// later.
+// resetCredentials is the part of writeNewLog for a restore. It puts the members' new keys, the protected prefixes and
+// a level that takes writes into the next CONFIG. It also revokes the tokens and bindings of the backups, since any of
+// them may have been revoked later.
 func (p *phases) resetCredentials(ctx context.Context) (err error) {
 	b := p.b
 	p.next.MemberKeys = p.memberKeys
+	if logadmin.RaiseToWritable(&p.next) {
+		b.printf("The backups have format level %d, and the cluster begins with level %d", p.log.now.Level, p.next.Level)
+	}
 	p.next.Protected, err = protect.AfterRestore(&b.dir.Topology, p.log.now)
 	if err != nil {
 		return err
 	}
 	protect.PrintAfterRestore(b.dir, p.next.Protected)
 	// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
-	p.next.Salt = b.revokeChildTokens(p.cfg.Incarnation[:], p.answered(), p.how.Keep)
+	p.next.Salt = b.revokeChildTokens(p.cfg.Incarnation[:], p.how.Keep)
 	if b.dir.Layout().RestoreNoted(setup.PracticeNote) {
 		p.next.Salt = append(p.next.Salt, meta.PracticeMark...)
 	}

@@ -115,18 +115,11 @@ func (b *rebuild) policyDeletions(ctx context.Context, nodes []*reported, taken 
 	return deletions, nil
 }
 
-// revokesChildrenLevel is the level of the first release whose nodes know that a restore revokes all child tokens.
-const revokesChildrenLevel = 6
-
 // revokeChildTokens returns the salt of the first CONFIG after a restore, which revokes all earlier children of the
 // tokens to keep. No backup knows which of them were revoked.
-func (b *rebuild) revokeChildTokens(restoreID []byte, nodes []*reported, keep []string) []byte {
+func (b *rebuild) revokeChildTokens(restoreID []byte, keep []string) []byte {
 	if len(keep) > 0 {
 		b.printf("All child tokens and AppRole logins have ended, also those of kept tokens. Their programs must log in again")
-	}
-	older := filter(nodes, func(n *reported) bool { return n.Level < revokesChildrenLevel })
-	if len(keep) > 0 && len(older) > 0 {
-		b.printf("WARNING: %s runs an older version, which may still accept them, even revoked ones. Upgrade it now", ids(older))
 	}
 	return control.RestoreSalt(restoreID)
 }

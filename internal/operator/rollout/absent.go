@@ -29,10 +29,8 @@ func (u *Update) mayLeaveOut(ctx context.Context, silent Host, others []*target)
 // isRollback reports whether the package dsv is older than one that a machine has, or than a node that still runs, and
 // newer than none.
 func (u *Update) isRollback(targets []*target, views Views) bool {
-	runsLaterLevel := func(v View) bool {
-		return slices.ContainsFunc(v.Members, func(m dsv.MemberStatus) bool { return m.Node == v.Node && m.Level > u.packageLevel() })
-	}
-	goesBack := u.packageLevel() > 0 && slices.ContainsFunc(views, runsLaterLevel)
+	runsLaterLevel := func(v View) bool { return !u.packageLevel().Includes(v.ownLevel()) }
+	goesBack := u.packageLevel() != 0 && slices.ContainsFunc(views, runsLaterLevel)
 	for _, t := range targets {
 		given := t.lacks(deb.DSV)
 		if given != nil && !given.IsOlderThan(t.state.Packages[deb.DSV]) {

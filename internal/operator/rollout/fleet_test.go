@@ -18,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/doctor"
@@ -39,14 +40,15 @@ type fleet struct {
 	t   *testing.T
 	dir *setup.Directory
 
-	mu       sync.Mutex
-	hosts    map[string]*fleetHost
-	changes  []string
-	failAt   int // The change with this number takes effect, and fails.
-	said     string
-	level    int
-	mustRun  []string
-	diagnose doctor.Result
+	mu        sync.Mutex
+	hosts     map[string]*fleetHost
+	changes   []string
+	failAt    int // The change with this number takes effect, and fails.
+	said      string
+	level     int
+	supported int // the level that its nodes understand
+	mustRun   []string
+	diagnose  doctor.Result
 }
 
 type fleetHost struct {
@@ -89,7 +91,7 @@ func newFleet(t *testing.T) *fleet {
 	if err := setup.Run(t.Context(), o, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	f := &fleet{t: t, dir: crypt.Must(setup.View(o.Dir)), hosts: map[string]*fleetHost{}, level: 7}
+	f := &fleet{t: t, dir: crypt.Must(setup.View(o.Dir)), hosts: map[string]*fleetHost{}, level: 7, supported: 8}
 	for _, m := range f.dir.Machines() {
 		h := &fleetHost{packages: map[string]string{}, uploads: map[string]string{}, processes: map[bundle.Role]*fleetProcess{}}
 		for role, folder := range f.bundleOf(m.Host).Folders {
@@ -112,7 +114,7 @@ func (f *fleet) update(version string) *Update {
 	}
 	u := &Update{Rollout: r, Directory: f, Installer: f, Doctor: f, AskNodes: f.askNodes, InstallFiles: f.installFiles, KeepersNeeded: 2}
 	u.Packages = []deb.Package{
-		{Name: deb.DSV, Version: version, Architecture: "amd64", Level: 7},
+		{Name: deb.DSV, Version: version, Architecture: "amd64", Level: 8},
 		{Name: deb.Kafka, Version: version, Architecture: "all"},
 	}
 	r.Lock = func(context.Context) (func(), error) { return func() {}, nil }
@@ -165,7 +167,7 @@ func (f *fleet) Bundle(host string) ([]byte, error) {
 	return f.dir.Bundle(machines[slices.IndexFunc(machines, func(m setup.Machine) bool { return m.Host == host })])
 }
 
-func (f *fleet) Level() int                          { return 0 }
+func (f *fleet) Level() format.Level                 { return 0 }
 func (f *fleet) HasAgingCertificates() (bool, error) { return f.dir.HasAgingCertificates() }
 func (f *fleet) RenewAging() error                   { return f.dir.RenewAging() }
 
@@ -288,7 +290,7 @@ func (f *fleet) askNodes(context.Context) Views {
 	var views Views
 	for i := 1; i <= 5; i++ {
 		h, id := f.hosts[fmt.Sprint("m", i)], dsv.NodeID(fmt.Sprint("n", i))
-		view, member := View{Node: id}, dsv.MemberStatus{Node: id, MustRun: f.mustRun, Whole: true}
+		view, member := View{Node: id}, dsv.MemberStatus{Node: id, MustRun: f.mustRun, Whole: true, Level: f.supported}
 		if h.isOff && h.processes[bundle.Node].stopped {
 			member.State = "dead"
 		}

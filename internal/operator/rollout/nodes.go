@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
@@ -25,6 +26,15 @@ type View struct {
 	Node dsv.NodeID
 	dsv.Status
 	Err error
+}
+
+// ownLevel returns the highest format level that the node understands, or 0 if it has not answered.
+func (v View) ownLevel() format.Level {
+	i := slices.IndexFunc(v.Members, func(m dsv.MemberStatus) bool { return m.Node == v.Node })
+	if i < 0 {
+		return 0
+	}
+	return format.Level(v.Members[i].Level)
 }
 
 // Views is what all nodes of the directory have answered at one time.
@@ -128,8 +138,8 @@ func (vs Views) writesNeedAllNodes() bool {
 }
 
 // level returns the highest format level that a node reports, or 0.
-func (vs Views) level() int {
-	return slices.Max(append(lists.Map(vs, func(v View) int { return v.Level }), 0))
+func (vs Views) level() format.Level {
+	return slices.Max(append(lists.Map(vs, func(v View) format.Level { return format.Level(v.Level) }), 0))
 }
 
 // describe says in a few lines how the cluster is doing, and which versions its nodes run.

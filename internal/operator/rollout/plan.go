@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/machine"
@@ -35,16 +36,8 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	if u.Stage == setup.InService {
 		p.views = u.AskNodes(ctx)
 	}
-	if err := cmp.Or(p.views.checkToken(), p.checkLevel()); err != nil {
+	if err := cmp.Or(p.views.checkToken(), p.checkLevel(), p.checkStopped()); err != nil {
 		return nil, err
-	}
-	hasJob := func(t *target) bool { return t.state.BackupJob != "" || t.job.Text != "" }
-	if slices.ContainsFunc(u.Packages, deb.Package.LacksBackupJob) && slices.ContainsFunc(targets, hasJob) {
-		u.Printf("WARNING: that package cannot run the installed backup jobs. Until the next upgrade, " +
-			"run jobs of your own: see docs/operate/backups.md#jobs-of-your-own")
-		for _, t := range targets {
-			t.job.Text = "" // The dsvctl of that package installs the files, and neither sets up nor removes a job.
-		}
 	}
 	p.addCheck("check the machines", p.checkMachines)
 	switch {
@@ -58,13 +51,15 @@ func (u *Update) plan(ctx context.Context, targets []*target) ([]step, error) {
 	return p.steps, nil
 }
 
+// level returns the cluster's format level, or 0 if neither a node nor the directory tells it.
+func (p *planner) level() format.Level { return max(p.views.level(), p.Directory.Level()) }
+
 // checkLevel refuses a package whose nodes could not read the cluster's log.
 func (p *planner) checkLevel() error {
-	level := max(p.views.level(), p.Directory.Level())
 	for _, given := range p.Packages {
-		if given.Name == deb.DSV && given.Level < level {
+		if given.Name == deb.DSV && !format.Level(given.Level).Includes(p.level()) {
 			return refuse("the cluster has format level %d, and the nodes of %s understand only level %d. "+
-				"The only way back is a restore: see docs/operate/upgrade.md#roll-back", level, given.Path, given.Level)
+				"The only way back is a restore: see docs/operate/upgrade.md#roll-back", p.level(), given.Path, given.Level)
 		}
 	}
 	return nil
@@ -87,6 +82,7 @@ func (p *planner) planCreation() {
 // planInService first brings up what is down or new, since that takes nothing from the cluster. It then restarts one
 // process at a time: the nodes, the keepers, and the brokers.
 func (p *planner) planInService() {
+	p.planStopped()
 	p.planDownProcesses()
 	p.planNewProcesses()
 	p.renews = p.renewsCertificates()
@@ -114,7 +110,7 @@ func (p *planner) planInService() {
 func (p *planner) planDownProcesses() {
 	for _, pr := range p.all() {
 		isDown := pr.Fails() || pr.Runs() && pr.Role == bundle.Node && p.views.isDown(pr.ID.NodeID())
-		if !isDown || len(pr.reasons) == 0 {
+		if !isDown || len(pr.reasons) == 0 || p.restarted[pr] {
 			continue
 		}
 		p.prepare(pr)
@@ -170,8 +166,7 @@ func (p *planner) renewsCertificates() bool {
 	return renews
 }
 
-// planRenewal comes after the restarts of the nodes, since those of release 0.5 cut connections for a new certificate.
-// It comes before those of the brokers, so that each restarts only once.
+// planRenewal comes before the restarts of the brokers, so that each restarts only once.
 func (p *planner) planRenewal() {
 	for _, t := range p.targets {
 		if broker := t.process(bundle.Broker); broker != nil {
@@ -282,15 +277,19 @@ func (p *planner) finish(ctx context.Context) error {
 	if err := p.within(ctx, p.AwaitHealthy); err != nil {
 		return err
 	}
-	if level := p.AskNodes(ctx).level(); level < p.packageLevel() {
+	level := p.AskNodes(ctx).level()
+	switch {
+	case level != 0 && level.CheckWritable() != nil:
+		p.Printf("The cluster takes no writes and no logins at format level %d. Run dsvctl log upgrade now.", level)
+	case !level.Includes(p.packageLevel()):
 		p.Printf("The format level stays %d, so you can still roll back. To raise it, see docs/operate/upgrade.md#raise-the-format-level", level)
 	}
 	return nil
 }
 
 // packageLevel returns the level that the given package dsv understands, or 0 without one.
-func (u *Update) packageLevel() int {
-	return slices.Max(append(lists.Map(u.Packages, func(given deb.Package) int { return given.Level }), 0))
+func (u *Update) packageLevel() format.Level {
+	return slices.Max(append(lists.Map(u.Packages, func(given deb.Package) format.Level { return format.Level(given.Level) }), 0))
 }
 
 func (p *planner) all() []*process {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/deb"
 	"github.com/dsvault/dsv/internal/operator/doctor"
@@ -40,7 +41,7 @@ type Directory interface {
 	// Bundle returns the archive of a host's bundle. The caller wipes it.
 	Bundle(host string) ([]byte, error)
 	// Level returns the cluster's format level as far as the directory knows it, or 0.
-	Level() int
+	Level() format.Level
 	HasAgingCertificates() (bool, error)
 	RenewAging() error
 }

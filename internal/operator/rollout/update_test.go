@@ -117,7 +117,7 @@ func TestUpdateRefusesBeforeAnyChange(t *testing.T) {
 	for why, spoil := range map[string]func(*fleet, *Update){
 		"n4 does not answer":      func(f *fleet, _ *Update) { f.hosts["m4"].processes[bundle.Node].stopped = true },
 		"does not hold the share": func(f *fleet, _ *Update) { f.hosts["m2"].processes[bundle.Keeper].stopped = true },
-		"understand only level 7": func(f *fleet, _ *Update) { f.level = 8 },
+		"understand only level 8": func(f *fleet, _ *Update) { f.level = 9 },
 		"the disk takes no writes": func(f *fleet, _ *Update) {
 			f.diagnose = doctor.Result{State: doctor.Failed, Detail: "the disk takes no writes"}
 		},
@@ -247,19 +247,14 @@ func TestBrokersOfARemovedCAAreRestartedAtOnce(t *testing.T) {
 	})
 }
 
-func TestARollbackPromisesNoChangeOfTheBackupJob(t *testing.T) {
+func TestThePlanNamesTheRemovalOfABackupJob(t *testing.T) {
 	withFleet(t, func(t *testing.T, f *fleet) {
 		f.hosts["m1"].backupJob = "installed"
-		for level, removes := range map[int]bool{7: false, 8: true} {
-			f.said = ""
-			u := f.update("2")
-			u.Packages[0].Level = level
-			u.Replace = []string{machine.ReplaceBackups}
-			u.DryRun = true
-			err := u.Run(t.Context())
-			if err != nil || strings.Contains(f.said, "remove the backup job") != removes || strings.Contains(f.said, "cannot run") == removes {
-				t.Errorf("a package of level %d: %v\n%s", level, err, f.said)
-			}
+		u := f.update("2")
+		u.Replace = []string{machine.ReplaceBackups}
+		u.DryRun = true
+		if err := u.Run(t.Context()); err != nil || !strings.Contains(f.said, "remove the backup job") {
+			t.Errorf("%v\n%s", err, f.said)
 		}
 	})
 }
