@@ -116,7 +116,7 @@ func (o *restoreOptions) checkFlags(cmd *cobra.Command, backups []string) error 
 func (o *restoreOptions) checkPackages() error {
 	packages, err := deb.ReadAll(o.packageFiles)
 	for _, p := range packages {
-		if p.Name == deb.DSV && !format.Level(p.Level).Includes(format.Newest) {
+		if p.Name == deb.DSV && !p.Level.Includes(format.Newest) {
 			return dsv.Invalid("--package", p.Path+" is of an earlier release than this dsvctl: restore with the package of this release. "+
 				"You can roll back afterwards if that release understands the format level of the backups")
 		}

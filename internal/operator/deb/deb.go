@@ -11,12 +11,12 @@ import (
 	"os"
 	"regexp"
 	"strconv"
-	"strings"
 
 	"pault.ag/go/debian/deb"
 	"pault.ag/go/debian/version"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // The names of DSV's packages.
@@ -35,7 +35,7 @@ type Package struct {
 	Version      string
 	Architecture string
 	// Level is the highest format level that the nodes of the package understand. It is 0 for Kafka.
-	Level  int
+	Level  format.Level
 	SHA256 string
 }
 
@@ -49,12 +49,6 @@ func (p Package) IsOlderThan(other string) bool {
 	own, ownErr := version.Parse(p.Version)
 	later, laterErr := version.Parse(other)
 	return ownErr == nil && laterErr == nil && version.Compare(own, later) < 0
-}
-
-// LacksBackupJob reports whether a package dsv is of a release before the backup jobs of `dsvctl install`.
-func (p Package) LacksBackupJob() bool {
-	const levelOfRelease05 = 7
-	return p.Name == DSV && p.Level <= levelOfRelease05
 }
 
 // ReadAll reads package files. It refuses two files for the same machine, and versions of one package that differ.
@@ -128,18 +122,13 @@ func read(path string) (Package, error) {
 
 var isVersion = regexp.MustCompile(`^[\w.+:~-]{1,100}$`).MatchString
 
-// levelOf returns the level that a package states. Those of 0.4 and 0.5 state none.
-func levelOf(fields map[string]string) (int, error) {
-	version := fields["Version"]
-	switch stated := fields["DSV-Level"]; {
-	case stated != "":
-		return strconv.Atoi(stated)
-	case strings.HasPrefix(version, "1:0.5."):
-		return 7, nil
-	case strings.HasPrefix(version, "1:0.4."):
-		return 6, nil
+// levelOf returns the level that a package states.
+func levelOf(fields map[string]string) (format.Level, error) {
+	level, err := strconv.ParseUint(fields["DSV-Level"], 10, 32)
+	if err != nil {
+		return 0, errors.New("it states no format level, as before release 0.6, so install it by hand: see docs/operate/upgrade-older.md")
 	}
-	return 0, errors.New("it is older than release 0.4, so install it by hand: see docs/operate/upgrade-older.md")
+	return format.Level(level), nil
 }
 
 var errDamaged = errors.New("it is not a Debian package, or is cut short or damaged: download it again")

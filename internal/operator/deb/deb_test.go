@@ -46,25 +46,17 @@ func TestReadTakesEachCompression(t *testing.T) {
 	}
 }
 
-func TestEarlierReleasesHaveTheirLevels(t *testing.T) {
-	for version, want := range map[string]int{"1:0.5.0+20270103.1eb7fce6": 7, "1:0.4.0+20270102.6847f10d": 6, "0.20270101.075323": 0} {
-		if got, err := Read(build(t, "gzip", DSV, version, "")); got.Level != want || (err == nil) != (want > 0) {
-			t.Errorf("%s: %+v, %v", version, got, err)
-		}
-	}
-}
-
 func TestReadRefuses(t *testing.T) {
-	good := build(t, "gzip", DSV, "1:0.5.0", "")
+	good := build(t, "gzip", DSV, "1:0.6.0", "DSV-Level: 8\n")
 	for want, paths := range map[string][]string{
-		"no such file":          {good + "x"},
-		"not a plain file":      {t.TempDir()},
-		"not a Debian package":  {"deb.go"},
-		`the package "curl"`:    {build(t, "gzip", "curl", "1", "")},
-		"names dsv twice":       {good, build(t, "gzip", DSV, "1:0.5.1", "")},
-		"or damaged":            {build(t, "gzip", Kafka, "1;reboot", "")},
-		"no valid version":      {build(t, "gzip", Kafka, strings.Repeat("1", 101), "")},
-		"older than release 0.": {build(t, "gzip", DSV, "0.2", "")},
+		"no such file":         {good + "x"},
+		"not a plain file":     {t.TempDir()},
+		"not a Debian package": {"deb.go"},
+		`the package "curl"`:   {build(t, "gzip", "curl", "1", "")},
+		"names dsv twice":      {good, build(t, "gzip", DSV, "1:0.6.1", "DSV-Level: 8\n")},
+		"or damaged":           {build(t, "gzip", Kafka, "1;reboot", "")},
+		"no valid version":     {build(t, "gzip", Kafka, strings.Repeat("1", 101), "")},
+		"before release 0.6":   {build(t, "gzip", DSV, "1:0.5.0", "")},
 	} {
 		if _, err := ReadAll(paths); !strings.Contains(fmt.Sprint(err), want) || strings.Contains(fmt.Sprint(err), "reboot") {
 			t.Errorf("got %v, want %q", err, want)

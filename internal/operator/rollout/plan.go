@@ -57,7 +57,7 @@ func (p *planner) level() format.Level { return max(p.views.level(), p.Directory
 // checkLevel refuses a package whose nodes could not read the cluster's log.
 func (p *planner) checkLevel() error {
 	for _, given := range p.Packages {
-		if given.Name == deb.DSV && !format.Level(given.Level).Includes(p.level()) {
+		if given.Name == deb.DSV && !given.Level.Includes(p.level()) {
 			return refuse("the cluster has format level %d, and the nodes of %s understand only level %d. "+
 				"The only way back is a restore: see docs/operate/upgrade.md#roll-back", p.level(), given.Path, given.Level)
 		}
@@ -289,7 +289,7 @@ func (p *planner) finish(ctx context.Context) error {
 
 // packageLevel returns the level that the given package dsv understands, or 0 without one.
 func (u *Update) packageLevel() format.Level {
-	return slices.Max(append(lists.Map(u.Packages, func(given deb.Package) format.Level { return format.Level(given.Level) }), 0))
+	return slices.Max(append(lists.Map(u.Packages, func(given deb.Package) format.Level { return given.Level }), 0))
 }
 
 func (p *planner) all() []*process {
