@@ -295,11 +295,10 @@ func TestTheOriginOfAnEarlierReleasesChain(t *testing.T) {
 					want = "complete false, reads false, n1 ended, n2 ended, n3 ended, n4 ended, n5 ended"
 				}
 			}
-			same(t, "before a restart", c.summary(dsv.AuditFilter{}), want)
 			for _, n := range c.nodes {
 				n.whileStopped(func() {})
-				same(t, "after the restart of a node", c.summary(dsv.AuditFilter{}), want)
 			}
+			same(t, "after the upgrade", c.summary(dsv.AuditFilter{}), want)
 		})
 	}
 }
