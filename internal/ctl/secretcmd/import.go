@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
-	"github.com/dsvault/dsv/internal/ctl/migrate"
+	"github.com/dsvault/dsv/internal/ctl/migrate/legacy"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
@@ -142,14 +142,14 @@ func (o *importOptions) importOne(ctx context.Context, a *cmdutil.App, c *client
 
 // namespace returns where the secrets go, and refuses flags that do not fit the source.
 func (o *importOptions) namespace(a *cmdutil.App, from string) (_ string, err error) {
-	switch legacy := migrate.IsLegacy(from); {
+	switch isLegacy := legacy.IsDirectory(from); {
 	case o.sync.given():
 		return "", cmdutil.Usage("--prune, --revive and --verify are for a source dsv:CONTEXT")
 	case o.sync.dropDeleted && !o.history:
 		return "", cmdutil.Usage("--drop-deleted-versions needs --history")
-	case legacy && !o.history: // Read as a folder, it would import the nodes' keys and stores.
+	case isLegacy && !o.history: // Read as a folder, it would import the nodes' keys and stores.
 		return "", cmdutil.Usage(from + " is a directory of release 0.1: give --history to import its secrets")
-	case legacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
+	case isLegacy: // DSV_NAMESPACE must not move a whole cluster below one namespace.
 		a.Settings.Namespace = cmp.Or(a.FlagNamespace(), "/")
 	case o.sourceToken != "":
 		return "", cmdutil.Usage("--source-token-file is for the directory of a cluster of release 0.1, or for dsv:CONTEXT")

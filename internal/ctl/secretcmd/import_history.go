@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
+	"github.com/dsvault/dsv/internal/ctl/migrate/legacy"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
@@ -22,8 +23,8 @@ func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *cl
 	}
 	var source migrate.Source
 	switch path, isVault := strings.CutPrefix(from, "vault:"); {
-	case migrate.IsLegacy(from):
-		old, err := migrate.OpenLegacy(from, o.sourceToken, a.Settings.Timeout)
+	case legacy.IsDirectory(from):
+		old, err := legacy.Open(from, o.sourceToken, a.Settings.Timeout)
 		if err != nil {
 			return err
 		}

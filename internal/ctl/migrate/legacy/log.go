@@ -1,4 +1,4 @@
-package commitlog
+package legacy
 
 import (
 	"cmp"
@@ -15,9 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 )
 
-// LegacyLog reads the log of a cluster of release 0.1. The formats in this file are that release's, and must stay as
-// they are when the current formats change.
-type LegacyLog struct {
+// oldLog reads the log of a cluster of release 0.1.
+type oldLog struct {
 	Brokers            []string
 	TLS                *tls.Config // nil for plaintext
 	Cluster, ClusterID string
@@ -28,17 +27,17 @@ type LegacyLog struct {
 
 // Read calls visit with the body of each record that the log has now. Like the old nodes, it skips records that do not
 // decrypt. It fails unless it has seen every partition from its first record on.
-func (l LegacyLog) Read(ctx context.Context, visit func(body []byte)) error {
+func (l oldLog) Read(ctx context.Context, visit func(body []byte)) error {
 	topic := l.Cluster + ".log"
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.Brokers...), kgo.DialTLSConfig(l.TLS), kgo.DisableClientMetrics(),
-		kgo.ConsumeTopics(topic), kgo.KeepControlRecords(), kgo.FetchMaxWait(fetchWait))
+		kgo.ConsumeTopics(topic), kgo.KeepControlRecords(), kgo.FetchMaxWait(250*time.Millisecond))
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	ends, err := l.ends(ctx, cl, topic)
 	if err != nil {
-		return legacyUnavailable(err)
+		return unavailable(err)
 	}
 	next := map[int32]int64{}
 	opened := map[int32]bool{}
@@ -47,7 +46,7 @@ func (l LegacyLog) Read(ctx context.Context, visit func(body []byte)) error {
 		fetches := cl.PollFetches(poll)
 		cancel()
 		if err := fetches.Err(); err != nil {
-			return legacyUnavailable(err)
+			return unavailable(err)
 		}
 		for r := range fetches.RecordsAll() {
 			if r.Offset != next[r.Partition] {
@@ -70,7 +69,7 @@ func (l LegacyLog) Read(ctx context.Context, visit func(body []byte)) error {
 }
 
 // ends returns the end offset of each partition that is not empty.
-func (l LegacyLog) ends(ctx context.Context, cl *kgo.Client, topic string) (map[int32]int64, error) {
+func (l oldLog) ends(ctx context.Context, cl *kgo.Client, topic string) (map[int32]int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	listed, err := kadm.NewClient(cl).ListEndOffsets(ctx, topic)
@@ -83,12 +82,12 @@ func (l LegacyLog) ends(ctx context.Context, cl *kgo.Client, topic string) (map[
 	return ends, cmp.Or(err, listed.Error())
 }
 
-func legacyUnavailable(err error) error {
+func unavailable(err error) error {
 	return dsv.E(dsv.KindUnavailable, dsv.CodeLogUnavailable, "its log cannot be read: "+err.Error())
 }
 
 // open decrypts a value, which is the format, the writer's incarnation, a nonce and the sealed body.
-func (l LegacyLog) open(r *kgo.Record) (body []byte, ok bool) {
+func (l oldLog) open(r *kgo.Record) (body []byte, ok bool) {
 	const format, nonceAt, bodyAt = 1, 17, 29
 	if len(r.Value) < bodyAt || r.Value[0] != format {
 		return nil, false

@@ -1,4 +1,6 @@
-package migrate
+// Package legacy reads the secrets of a cluster of release 0.1, for dsvctl secret import --history. Its file names and
+// formats are those of that release, and must not follow changes in the current ones.
+package legacy
 
 import (
 	"cmp"
@@ -21,22 +23,20 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/base/yamlfile"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/keys/identity"
 )
 
-// The file names and formats in this file are those of release 0.1. They must not follow changes in the current formats.
-
-// Legacy is a running cluster of release 0.1. Its nodes give names, histories and values. They cannot list
+// Source is a running cluster of release 0.1. Its nodes give names, histories and values. They cannot list
 // namespaces, so those come from its log, which that release never trims.
-type Legacy struct {
+type Source struct {
 	dir   string
-	log   commitlog.LegacyLog
+	log   oldLog
 	nodes *client.Client
 }
 
-type legacyTopology struct {
+type topology struct {
 	Cluster, ID string
 	Partitions  int
 	Brokers     []string
@@ -47,30 +47,30 @@ type legacyTopology struct {
 	}
 }
 
-// IsLegacy reports whether release 0.1 wrote a directory.
-func IsLegacy(dir string) bool { return config.RefuseOldDirectory(dir) != nil }
+// IsDirectory reports whether release 0.1 wrote a directory.
+func IsDirectory(dir string) bool { return config.RefuseOldDirectory(dir) != nil }
 
-// OpenLegacy reads the directory of that release's dsvctl init or dsvnode dev. An empty tokenFile stands for the
+// Open reads the directory of that release's dsvctl init or dsvnode dev. An empty tokenFile stands for the
 // first token of the cluster, and a timeout of 0 for the client's default.
-func OpenLegacy(dir, tokenFile string, timeout time.Duration) (*Legacy, error) {
-	var t legacyTopology
+func Open(dir, tokenFile string, timeout time.Duration) (*Source, error) {
+	var t topology
 	d := yamlfile.Decoder{SkipNull: true, SkipUnknown: true}
 	if err := d.Read(filepath.Join(dir, "cluster.yaml"), &t); err != nil {
 		return nil, fmt.Errorf("name the directory of the old dsvctl init or dsvnode dev, with its cluster.yaml: %w", err)
 	}
 	timeout = cmp.Or(timeout, client.DefaultTimeout)
-	l := &Legacy{dir: dir, log: commitlog.LegacyLog{
+	s := &Source{dir: dir, log: oldLog{
 		Brokers: t.Brokers, Cluster: t.Cluster, ClusterID: t.ID, Partitions: t.Partitions, Timeout: timeout,
 	}}
 	cfg := client.Config{
 		TokenFile: cmp.Or(tokenFile, filepath.Join(dir, "operator.token")),
 		Timeout:   timeout,
 	}
-	roots, err := legacyRoots(filepath.Join(dir, "ca"))
+	roots, err := readRoots(filepath.Join(dir, "ca"))
 	if err != nil {
 		return nil, err
 	}
-	cfg.HTTPClient = &http.Client{Transport: legacyTransport{&http.Transport{
+	cfg.HTTPClient = &http.Client{Transport: transport{&http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots},
 		MaxIdleConnsPerHost: 16,
@@ -78,25 +78,25 @@ func OpenLegacy(dir, tokenFile string, timeout time.Duration) (*Legacy, error) {
 	for _, n := range t.Nodes {
 		cfg.Endpoints = append(cfg.Endpoints, net.JoinHostPort(n.Host, n.Ports.API))
 	}
-	if l.nodes, err = client.New(cfg); err != nil {
+	if s.nodes, err = client.New(cfg); err != nil {
 		return nil, err
 	}
 	if t.BrokerTLS {
-		if l.log.TLS, err = legacyTLS(filepath.Join(dir, "operator")); err != nil {
+		if s.log.TLS, err = readTLS(filepath.Join(dir, "operator")); err != nil {
 			return nil, err
 		}
 	}
-	if l.log.Key, err = identity.ReadKeyFile(filepath.Join(dir, "keys", "log.key")); err != nil {
+	if s.log.Key, err = identity.ReadKeyFile(filepath.Join(dir, "keys", "log.key")); err != nil {
 		return nil, err
 	}
-	return l, nil
+	return s, nil
 }
 
-// legacyTransport adds the header by which the current client recognizes a node's answer.
+// transport adds the header by which the current client recognizes a node's answer.
 // The old nodes lack it, and otherwise answer reads as current nodes do.
-type legacyTransport struct{ *http.Transport }
+type transport struct{ *http.Transport }
 
-func (t legacyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := t.Transport.RoundTrip(r)
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (t legacyTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-func legacyRoots(dir string) (*x509.CertPool, error) {
+func readRoots(dir string) (*x509.CertPool, error) {
 	file := filepath.Join(dir, "ca.crt")
 	text, err := textfile.Read(file)
 	roots := x509.NewCertPool()
@@ -118,36 +118,36 @@ func legacyRoots(dir string) (*x509.CertPool, error) {
 	return roots, err
 }
 
-func legacyTLS(dir string) (*tls.Config, error) {
+func readTLS(dir string) (*tls.Config, error) {
 	pair, err1 := tls.LoadX509KeyPair(filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"))
-	roots, err2 := legacyRoots(dir)
+	roots, err2 := readRoots(dir)
 	return &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{pair}}, cmp.Or(err1, err2)
 }
 
 // Close wipes the key of the log.
-func (l *Legacy) Close() {
-	l.log.Key.Wipe()
-	l.nodes.Close()
+func (s *Source) Close() {
+	s.log.Key.Wipe()
+	s.nodes.Close()
 }
 
-// Names implements Source.
-func (l *Legacy) Names(ctx context.Context) (names []string, _ error) {
+// Names implements migrate.Source.
+func (s *Source) Names(ctx context.Context) (names []string, _ error) {
 	const prepareField, namespaceField = 2, 4 // of the messages Record and Prepare
 	namespaces := map[dsv.Namespace]bool{}
-	err := l.log.Read(ctx, func(record []byte) {
+	err := s.log.Read(ctx, func(record []byte) {
 		if ns, err := dsv.ParseNamespace(string(protoField(protoField(record, prepareField), namespaceField))); err == nil {
 			namespaces[ns] = true
 		}
 	})
 	if err != nil {
-		return nil, l.wrapError(err)
+		return nil, s.wrapError(err)
 	}
 	for ns := range namespaces { // A namespace whose writes were all rejected is empty.
 		o := dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
 		for more := true; more; more = o.After != "" {
-			page, err := l.nodes.List(ctx, ns, &o)
+			page, err := s.nodes.List(ctx, ns, &o)
 			if err != nil {
-				return nil, l.wrapError(err)
+				return nil, s.wrapError(err)
 			}
 			for _, n := range page.Names {
 				names = append(names, ns.String()+":"+n.Key)
@@ -174,48 +174,48 @@ func protoField(message []byte, wanted protowire.Number) []byte {
 	}
 }
 
-// History implements Source.
-func (l *Legacy) History(ctx context.Context, name string) (History, error) {
-	p, err := legacyPath(name)
+// History implements migrate.Source.
+func (s *Source) History(ctx context.Context, name string) (migrate.History, error) {
+	p, err := parsePath(name)
 	if err != nil {
-		return History{}, err
+		return migrate.History{}, err
 	}
-	h, err := l.nodes.History(ctx, p, nil)
-	return History{Versions: lists.Map(h.Versions, func(v dsv.Version) Version {
-		return Version{ImportedVersion: dsv.ImportedVersion{
+	h, err := s.nodes.History(ctx, p, nil)
+	return migrate.History{Versions: lists.Map(h.Versions, func(v dsv.Version) migrate.Version {
+		return migrate.Version{ImportedVersion: dsv.ImportedVersion{
 			Version:     v.Version,
 			Intervals:   v.Intervals,
 			Author:      v.Author,
 			RequestedAt: v.RequestedAt,
 			Destroyed:   v.State == dsv.VersionDestroyed,
 		}}
-	})}, l.wrapError(err)
+	})}, s.wrapError(err)
 }
 
-// Value implements Source.
-func (l *Legacy) Value(ctx context.Context, name string, version uint64) (dsv.Secret, error) {
-	p, err := legacyPath(name)
+// Value implements migrate.Source.
+func (s *Source) Value(ctx context.Context, name string, version uint64) (dsv.Secret, error) {
+	p, err := parsePath(name)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	found, err := l.nodes.Get(ctx, p, &dsv.ReadOptions{Version: version})
-	return found.Value, l.wrapError(err)
+	found, err := s.nodes.Get(ctx, p, &dsv.ReadOptions{Version: version})
+	return found.Value, s.wrapError(err)
 }
 
-func legacyPath(name string) (dsv.Path, error) {
+func parsePath(name string) (dsv.Path, error) {
 	ns, key, _ := strings.Cut(name, ":")
 	return dsv.ParsePath(ns, key)
 }
 
 // wrapError marks an error as the old cluster's. It drops the error's code, whose advice would be about the new cluster.
-func (l *Legacy) wrapError(err error) error {
+func (s *Source) wrapError(err error) error {
 	if err == nil {
 		return nil
 	}
 	kind, advice := dsv.KindOf(err), ""
 	switch kind {
 	case dsv.KindUnavailable:
-		advice = ". It must be running; a development cluster starts with the old dsvnode dev --dir " + l.dir
+		advice = ". It must be running; a development cluster starts with the old dsvnode dev --dir " + s.dir
 	case dsv.KindUnauthenticated, dsv.KindDenied:
 		kind = dsv.KindDenied
 		advice = ". Give --source-token-file with a token that has read, list and history for all its namespaces"
