@@ -9,10 +9,30 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
+
+// sampleLog returns a log with each basic kind of record and operation, from which the fuzzer begins.
+func sampleLog(t testing.TB) []Input {
+	w := newWorld(t)
+	w.ok(create, "A")
+	w.ok(update, "A", ifv(1))
+	w.one(keep, "A", keeping(2))
+	w.ok(del, "A")
+	w.ok(undelete, "A")
+	w.ok(destroy, "A", named(1))
+	w.refused(dsv.CodeExists, create, "A")
+	for range 2 {
+		w.run([]*metapb.Op{w.op(put, "A"), w.op(put, "B")}, idem("k"))
+	}
+	w.ok(destroy, "B", all)
+	w.do(w.join("n1", 2, 9))
+	w.passE(3 * MaxStep)
+	return w.log
+}
 
 // A fuzzed log is records one after the other: step of the append time
 // (varint), length (uvarint), body.
@@ -49,7 +69,7 @@ func unpackRecord(b *bytes.Reader, in *Input) (body []byte, ok bool) {
 // FuzzRecord reads any bytes as one record, with the PREPARE or CONFIG in it. A record that is taken
 // is the same when it is written and read again.
 func FuzzRecord(f *testing.F) {
-	for _, in := range generate(1000)[:60] {
+	for _, in := range sampleLog(f) {
 		if body, err := Encode(in.Record); err == nil {
 			f.Add(body)
 		}
@@ -74,9 +94,7 @@ func FuzzRecord(f *testing.F) {
 // FuzzDecodeApply: whatever bytes lie in the log, there is no panic, no error,
 // and no broken invariant.
 func FuzzDecodeApply(f *testing.F) {
-	for seed := range uint64(4) {
-		f.Add(packLog(generate(1000 + seed)[:30]))
-	}
+	f.Add(packLog(sampleLog(f)))
 	f.Add([]byte{})
 	st := newStore(f) // it stays empty
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -86,7 +104,7 @@ func FuzzDecodeApply(f *testing.F) {
 		}
 		defer func() { _ = tx.Abort() }()
 		r := bytes.NewReader(data)
-		in := Input{Partition: PartitionOf(ns(spaces[0]), 3), AppendTime: start}
+		in := Input{AppendTime: start}
 		for {
 			body, ok := unpackRecord(r, &in)
 			if !ok {

@@ -75,7 +75,8 @@ func TestListInByteOrderByPage(t *testing.T) {
 			var names []string
 			for _, l := range got {
 				names = append(names, l.Key.String())
-				if l.Version != 1 {
+				s := w.secret(l.Key.String())
+				if l.Version != 1 || l.Live != s.Live || l.Changed != s.ChangedOffset || l.Boundary != s.BoundaryUs {
 					t.Errorf("%+v", l)
 				}
 			}

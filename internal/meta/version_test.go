@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
@@ -90,12 +91,16 @@ func TestNumbersGoOnAfterDeleteAndDestroy(t *testing.T) {
 	}
 }
 
+// names makes cmp.Diff compare versions.
+var names = cmp.Options{cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{}), cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(Version{}),
+	cmpopts.IgnoreFields(Version{}, "Last")}
+
 func TestIntervals(t *testing.T) {
 	w := newWorld(t)
 	ivs := func(n uint64) []Interval { t.Helper(); return w.version("A", n).Intervals }
 	want := func(n uint64, want ...Interval) {
 		t.Helper()
-		if got := ivs(n); !slices.EqualFunc(got, want, func(a, b Interval) bool { return a.From == b.From && a.To == b.To }) { // the twin compares the authors
+		if got := ivs(n); !slices.EqualFunc(got, want, func(a, b Interval) bool { return a.From == b.From && a.To == b.To }) {
 			t.Fatalf("version %d: %v, want %v", n, got, want)
 		}
 	}
@@ -147,6 +152,9 @@ func TestIntervals(t *testing.T) {
 			}
 		}
 		vs := must(History(tx, w.p, path("A"), nil))(t)
+		if ivs, author := vs[2].Intervals, vs[2].Author; ivs[0].DeletedBy != author || ivs[0].UndeletedBy != "" || ivs[1].UndeletedBy != author {
+			t.Errorf("the intervals name other authors than %q: %+v", author, ivs)
+		}
 		if len(vs) != 4 || vs[2].Number != 3 || len(vs[2].Intervals) != 3 {
 			t.Errorf("history %+v", vs)
 		}
@@ -237,6 +245,13 @@ func TestDestroy(t *testing.T) {
 	w.read(func(tx store.Txn) {
 		if vs, next, err := Versions(tx, 0, nil, 100); len(vs) != 4 || next != nil || err != nil {
 			t.Fatalf("versions: %v %v", vs, err)
+		}
+		page, next, err := Versions(tx, 0, nil, 3)
+		if len(page) != 3 || next == nil || err != nil {
+			t.Fatalf("the first page of versions: %v %v", page, err)
+		}
+		if rest, next, err := Versions(tx, 0, next, 3); len(rest) != 1 || next != nil || err != nil {
+			t.Fatalf("the second page of versions: %v %v", rest, err)
 		}
 		if v, ok, err := AsOf(tx, w.p, path("A"), w.version("A", 2).Intervals[0].From); err != nil || !ok || !v.Destroyed {
 			t.Fatalf("as of a destroyed one: %+v %v", v, err)

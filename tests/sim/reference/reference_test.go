@@ -42,7 +42,7 @@ func mustHaveSeen(t *testing.T, seen map[string]int, all ...any) {
 }
 
 func TestRandomLogs(t *testing.T) {
-	long.Only(t)
+	long.Slow(t)
 	seen := map[string]int{}
 	for seed := range *seeds {
 		a := newAuthor(seed)
