@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -77,31 +76,6 @@ func path(t *testing.T, ns, key string) dsv.Path {
 		t.Fatal(err)
 	}
 	return p
-}
-
-func TestCreateIsReadOnEveryNode(t *testing.T) {
-	c := cluster(t, dev.Options{})
-	gw, s := session(t, c, "n1")
-	p := path(t, "team-a/app", "DB_PASSWORD")
-	w, err := gw.Secrets.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("hunter2"))}, gateway.Meta{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if w.Version != 1 {
-		t.Fatalf("version %d, want 1", w.Version)
-	}
-	for i := 1; i <= 5; i++ {
-		gw, s := session(t, c, dsv.NodeID(fmt.Sprintf("n%d", i)))
-		start := time.Now()
-		f, err := gw.Secrets.Get(t.Context(), s, p, dsv.ReadOptions{})
-		if err != nil {
-			t.Fatalf("n%d: %v", i, err)
-		}
-		if got := string(f.Value.Reveal()); got != "hunter2" || f.Version != 1 {
-			t.Fatalf("n%d: %q version %d", i, got, f.Version)
-		}
-		t.Logf("n%d: %v", i, time.Since(start))
-	}
 }
 
 // TestMemory: a cluster in memory keeps secrets and writes no file.

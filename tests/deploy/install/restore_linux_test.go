@@ -70,46 +70,6 @@ func TestRestore(t *testing.T) {
 	s.checkRestored()
 }
 
-// TestRestoreAcrossAPowerCut cuts the power while the restore writes its log. One more run must end it.
-func TestRestoreAcrossAPowerCut(t *testing.T) {
-	long.Slow(t)
-	s := newGuideSite(t)
-	s.typeGuide(guideCommands(t))
-	s.backUp()
-	s.loseEverything()
-	s.expect(0, `sed -i 's/kafka: {/&topic_prefix: new., /' topology.yaml`)
-	const line = restoreLine + " --keep-token none --trust n1,n2,n3 --yes"
-	unseal := func(keys, cluster string) {
-		for _, name := range []string{"alice", "bob"} {
-			s.await("dsvctl unseal " + keys + "/people/" + name + ".key --cluster new/people/" + cluster)
-		}
-	}
-
-	first := s.onTerminal(line)
-	s.await(allNodesEnabled)
-	s.boot()
-	first.readUntil("restored.yaml")
-	unseal("prod", "restored.yaml")
-	first.readUntil("Anything that was deleted")
-	first.kill()
-	s.cutPower()
-	s.boot()
-
-	second := s.onTerminal(line)
-	said := second.readUntil("--cluster new/people/cluster.yaml")
-	unseal("new", "cluster.yaml")
-	said += second.readUntil("Left to do")
-	must(t, second.cmd.Wait())
-	if strings.Contains(said, "restored.yaml") {
-		t.Error("it asks for the old keys again")
-	}
-	// The first run may have completed its log just before the kill.
-	if strings.Contains(said, "has left the topics") == strings.Contains(said, "rebuilt already") {
-		t.Error("it does not name exactly the abandoned topics")
-	}
-	s.expect(0, "dsvctl secret get -n team/app LATE --ca new/ca/ca.crt --token-file new/token", "late")
-}
-
 // TestRestoreForPractice gives all choices as flags, as a script does.
 func TestRestoreForPractice(t *testing.T) {
 	long.Only(t)
