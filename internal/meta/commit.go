@@ -175,15 +175,18 @@ func (m *machine) admit(conf *Config, c *Commit) (_ *transaction, void string, e
 	case c.Tx.Partition != m.p:
 		return nil, VoidPartition, nil
 	case len(c.preimage) != preimageSize || dsv.TxIDOf(m.p, c.Tx.T0, dsv.NodeID(c.Msg.GetGateway()), c.preimage) != c.Tx:
+		// Holders have the PREPARE but not the preimage, so none can commit a write that was answered with 503 (I8).
 		return nil, VoidPreimage, nil
 	case c.Msg.GetEpoch() != conf.Epoch, conf.Level.Has(format.NoEarlyCommit) && m.in.Offset/dsv.LogPlaces > int64(conf.Generation): // or it precedes the CONFIG of a rebuilt log
 		return nil, VoidEpoch, nil
 	case m.head.GetEUs() > c.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil
 	}
+	// A transaction is decided once, however many copies of its COMMIT the log has (I2).
 	if old, err := store.Value(m.tx, txKey(c.Tx)); err != nil || old != nil {
 		return nil, VoidSeen, err
 	}
+	// The gateway is not trusted to have counted: w holders must have signed that they have the shards on disk (I4).
 	t := &transaction{Prepare: c.Prepare, config: conf}
 	t.acked, err = m.countAcks(conf.Holders[m.p], c.acks)
 	if len(t.acked) < conf.Q.W {

@@ -22,17 +22,18 @@
 //
 // # The way of a request
 //
-// Other packages serve the requests. A write passes them in this order:
+// Other packages serve the requests. A write passes these steps:
 //
-//   - api authenticates and authorizes an HTTP request, and api/v1 has its handler.
-//   - gateway carries the request out. The node that has received a request is called its gateway.
-//   - txn runs the two-phase commit.
-//   - peer sends each holder, which is a node that stores shards of the secret, its shards.
-//   - holder authorizes the caller again there, and decides whether the write is staged.
-//   - replica is a node's copy of the data. It stores the shards at a holder, and applies the log at every node.
-//   - commitlog appends the COMMIT to Kafka, and delivers it to each replica.
-//   - meta is the state machine that decides the COMMIT.
-//   - store has the rows of the replica and of meta, by default in Badger.
+//   - api authenticates and authorizes the HTTP request, and api/v1's call.write takes it.
+//   - gateway's Secrets.Write carries it out. The node that has received a request is called its gateway.
+//   - txn's Runner.Run splits the value into shards, and runs the two-phase commit.
+//   - peer's Peers.Prepare sends each holder its shards. A holder is a node that stores shards of the secret.
+//   - holder authorizes the caller again there, and its Holder.Prepare decides whether the write is staged.
+//   - replica is a node's copy of the data. Its Stager.Stage stores the shards, and signs for them.
+//   - commitlog appends the COMMIT that txn makes of those signatures to Kafka, and delivers it to every node.
+//   - replica's applier has the state machine in meta decide the COMMIT, and wakes txn at the gateway.
+//
+// Both steps of the replica end in a store.Txn, which by default is that of store/badger.
 //
 // A read usually appends nothing to the log. It passes these steps:
 //

@@ -23,7 +23,7 @@
 // anything is looked up (access.go), and limits.go bounds what one caller may have in progress.
 //
 // A write becomes a two-phase commit, which package txn runs (write.go). An update first compares its value with the
-// current one (update.go).
+// current one (update.go), and a purge or destroy looks for a rotation record (remove.go).
 //
 // A read (read.go) looks the version up in this node's own copy of the metadata, which may be stale. It then asks the
 // holders (read_gather.go) for their shards, and for what they know of recent writes. Any k holders overlap with the w

@@ -90,6 +90,7 @@ func (sec *Secrets) WriteEntry(
 	if err != nil {
 		return dsv.Written{}, false, err
 	}
+	// Another pass follows if the log finds the secret in the other form, since the value to write depends on that.
 	for {
 		try := op
 		beginsPlain := hasPlain && plain.IfNew && form.isNew

@@ -45,7 +45,7 @@ func (u *update) plan(ctx context.Context) (*txn.Request, []dsv.Written, error) 
 	indexes := slices.DeleteFunc(u.req.Comparable(u.level()), func(i int) bool {
 		return !u.session.Can(OnSecret(auth.Read, u.req.Path(i)))
 	})
-	if len(indexes) == 0 {
+	if len(indexes) == 0 { // This is the way of a create, and of every other write that replaces no value.
 		return u.req, nil, nil
 	}
 	if err := u.awaitTurn(ctx); err != nil {

@@ -34,6 +34,7 @@ func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out 
 	if err != nil {
 		return err
 	}
+	// Nothing of a write that did not commit stays (I6). Nor do shards that were staged under another PREPARE.
 	hasItsShards := st != nil && !st.Aborted && [32]byte(st.Prepare) == d.Digest
 	keepShards := committed && hasItsShards
 	if st != nil && !keepShards {

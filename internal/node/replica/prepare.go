@@ -120,6 +120,7 @@ func (s *Stager) Stage(ctx context.Context, q *Admitted) (*metapb.Ack, error) {
 		s.signer.cancel()
 		return nil, err
 	}
+	// The store signs only after the sync, so an acknowledgement shows that the shards are on its disk (I4).
 	ack := s.signer.acknowledge(q.Digest)
 	if hook.FailPoint(hook.AfterSignature) {
 		return nil, hook.ErrDropped

@@ -71,6 +71,7 @@ func (r *Runner) runAttempt(ctx context.Context, req *Request) (res Result, err 
 	}
 	p := r.partitions.PartitionOf(req.NS)
 	conf := r.partitions.ConfigOf(p) // Admit has seen that there is one.
+	// Nothing may be written into a log that has lost records. This waits only after a start, or if other nodes are ahead.
 	if err := r.appender.CatchUpForWrite(ctx, p); err != nil {
 		return Result{}, err
 	}

@@ -75,7 +75,7 @@ type Write struct {
 	Caller         string
 	CallerName     string // of a caller who has logged in
 	RequestID      string
-	IdempotencyKey string // see ScopedKey
+	IdempotencyKey string // as the log stores it: ScopedKey of the caller's
 	RequestedAt    time.Time
 	KeepSame       bool // as in Meta
 }
