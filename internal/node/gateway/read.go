@@ -22,8 +22,10 @@ type quorumRead struct {
 	q         *query
 	partition dsv.Partition
 
-	match  match
-	shards *combiner // of the match, and the only value of the fetch
+	match match
+	// shards is the combiner of the match, and the only value of the fetch. It lies in one, which saves an allocation.
+	shards *combiner
+	one    [1]combiner
 	// offset is that of the snapshot in which the match was found. The response reports it.
 	offset int64
 	// applied is what this node had applied just before that snapshot. It is at most offset, so the match reflects
@@ -125,8 +127,8 @@ func (sec *Secrets) beginRead(ctx context.Context, q *query) (*quorumRead, error
 		q:            q,
 		partition:    p,
 	}
-	r.values = []combiner{newCombiner(q.path, &r.match.version)}
-	r.shards = &r.values[0]
+	r.one[0] = newCombiner(q.path, &r.match.version)
+	r.values, r.shards = r.one[:], &r.one[0]
 	return r, nil
 }
 

@@ -21,7 +21,7 @@ const maxConcurrentBatches = 32
 func (h *Holder) Fetch(
 	ctx context.Context, from dsv.NodeID, q replica.FetchRequest, proof *wire.Proof,
 ) (replica.FetchResponse, error) {
-	caller, err := h.authorizeFetch(ctx, q, proof)
+	caller, err := h.authorizeFetch(ctx, &q, proof)
 	if err != nil {
 		return replica.FetchResponse{}, err
 	}
@@ -32,15 +32,13 @@ func (h *Holder) Fetch(
 		}
 		defer release()
 	}
-	if wantsShards(q) {
-		q.Guard = h.guardRotationRecords(caller, q.Path, q.Batch)
-	}
-	return h.fetchOrdinary(ctx, from, q, audit.CallerOf(caller))
+	guard := func(tx store.Txn) error { return h.checkRotationRecords(tx, caller, &q) }
+	return h.fetchOrdinary(ctx, from, &q, audit.CallerOf(caller), guard)
 }
 
 // FetchOwn answers this node's own gateway, which has authorized the reader. The caller wipes the response.
 func (h *Holder) FetchOwn(ctx context.Context, q replica.FetchRequest, reader audit.Caller) (replica.FetchResponse, error) {
-	return h.fetchOrdinary(ctx, h.member.Node, q, reader)
+	return h.fetchOrdinary(ctx, h.member.Node, &q, reader)
 }
 
 // FetchEndToEnd answers an end-to-end client, whom no prefix is protected from. The caller must have authorized that
@@ -50,10 +48,12 @@ func (h *Holder) FetchEndToEnd(ctx context.Context, q replica.FetchRequest) (rep
 }
 
 // wantsShards reports whether a request asks for the bytes of any shard.
-func wantsShards(q replica.FetchRequest) bool { return len(q.Batch) > 0 || !q.Set.IsZero() && !q.Probe }
+func wantsShards(q *replica.FetchRequest) bool {
+	return len(q.Batch) > 0 || !q.Set.IsZero() && !q.Probe
+}
 
 // authorizeFetch returns the caller of a fetch, and an error unless the caller's own proof allows all of it.
-func (h *Holder) authorizeFetch(ctx context.Context, q replica.FetchRequest, proof *wire.Proof) (*auth.Caller, error) {
+func (h *Holder) authorizeFetch(ctx context.Context, q *replica.FetchRequest, proof *wire.Proof) (*auth.Caller, error) {
 	// The gateway names the verbs. Whichever it names, a shard needs the verb read.
 	verbs := auth.Verb(proof.GetVerbs())
 	if wantsShards(q) {
@@ -77,20 +77,18 @@ func (h *Holder) authorizeFetch(ctx context.Context, q replica.FetchRequest, pro
 	return caller, nil
 }
 
-// guardRotationRecords returns the guard for the shards of a batch, or without a batch for the shard of path. It
-// refuses an attached rotation record, unless the caller may read the secret that it is attached to through a gateway.
-func (h *Holder) guardRotationRecords(caller *auth.Caller, path dsv.Path, batch []state.ShardRef) func(store.Txn) error {
-	return func(tx store.Txn) error {
-		if len(batch) == 0 {
-			return h.checkRotationRecord(tx, caller, path)
-		}
-		for _, ref := range batch {
-			if err := h.checkRotationRecord(tx, caller, ref.Path); err != nil {
-				return err
-			}
-		}
-		return nil
+// checkRotationRecords refuses the shard of an attached rotation record, unless the caller may read the secret that it
+// is attached to through a gateway.
+func (h *Holder) checkRotationRecords(tx store.Txn, caller *auth.Caller, q *replica.FetchRequest) error {
+	if len(q.Batch) == 0 && wantsShards(q) {
+		return h.checkRotationRecord(tx, caller, q.Path)
 	}
+	for _, ref := range q.Batch {
+		if err := h.checkRotationRecord(tx, caller, ref.Path); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (h *Holder) checkRotationRecord(tx store.Txn, caller *auth.Caller, path dsv.Path) error {
@@ -103,9 +101,9 @@ func (h *Holder) checkRotationRecord(tx store.Txn, caller *auth.Caller, path dsv
 
 // fetchOrdinary is the only way in which a shard gets to a gateway, also to this node's own.
 func (h *Holder) fetchOrdinary(
-	ctx context.Context, gateway dsv.NodeID, q replica.FetchRequest, reader audit.Caller,
+	ctx context.Context, gateway dsv.NodeID, q *replica.FetchRequest, reader audit.Caller, guards ...func(store.Txn) error,
 ) (replica.FetchResponse, error) {
-	a, err := h.shards.Fetch(ctx, q)
+	a, err := h.shards.Fetch(ctx, *q, guards...)
 	if err != nil {
 		return replica.FetchResponse{}, err
 	}
@@ -118,7 +116,7 @@ func (h *Holder) fetchOrdinary(
 		}
 	}
 	// No shard leaves without its audit record. What this holder knows of the newest state still counts for the read.
-	if h.recordShards(gateway, reader, &q, &a) != nil {
+	if h.recordShards(gateway, reader, q, &a) != nil {
 		a.Wipe()
 		a.State = state.ShardNotAsked
 	}

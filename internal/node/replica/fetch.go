@@ -34,8 +34,6 @@ type FetchRequest struct {
 	Describe bool
 	// Batch, in a ShardOnly request about a namespace, asks for several shards of that namespace.
 	Batch []state.ShardRef
-	// Guard, if it is set, runs on the snapshot from which the shards would be read, and can refuse the request.
-	Guard func(store.Txn) error
 }
 
 // MaxBatchShard is the size of the largest shard that a batch may ask for, in bytes.
@@ -73,8 +71,8 @@ func (a *FetchResponse) Wipe() {
 }
 
 // Fetch answers a FetchRequest from one snapshot of the store. It asks for no rights and records nothing, so only
-// package holder calls it.
-func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error) {
+// package holder calls it. Each guard runs on that snapshot before any shard is read, and can refuse the request.
+func (s *Shards) Fetch(_ context.Context, q FetchRequest, guards ...func(store.Txn) error) (FetchResponse, error) {
 	p := s.partitions.PartitionOf(q.Path.NS)
 	if err := s.health.CanRead(p); err != nil {
 		return FetchResponse{}, err
@@ -98,8 +96,8 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest) (FetchResponse, error)
 	// is removed meanwhile.
 	mayHaveDestroyed := s.mayHaveDestroyed()
 	err = s.db.View(func(tx store.Txn) (err error) {
-		if q.Guard != nil {
-			if err := q.Guard(tx); err != nil {
+		for _, guard := range guards {
+			if err := guard(tx); err != nil {
 				return err
 			}
 		}
