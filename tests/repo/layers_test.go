@@ -147,11 +147,11 @@ var owners = map[string][]string{
 	"github.com/minio/minio-go":                    {"internal/operator/backup"},
 	"github.com/minio/minio-go/v7/pkg/credentials": {"internal/operator/backup", "internal/base/awscreds"},
 	"github.com/twmb/franz-go":                     {"internal/commitlog", "internal/ctl/migrate/legacy"},
-	"github.com/ulikunitz/xz":                      {"internal/operator/deb"},
 	"go.etcd.io/etcd":                              {"internal/store/etcd"},
 	"go.opentelemetry.io/otel/exporters":           {"internal/node/tracing/otlp"},
 	"go.opentelemetry.io/otel/sdk":                 {"internal/node/tracing/otlp"},
 	"modernc.org/sqlite":                           {"internal/store/sqlite"},
+	"pault.ag/go/debian":                           {"internal/operator/deb"},
 }
 
 func TestLayers(t *testing.T) {
