@@ -82,7 +82,7 @@ func readEndToEnd(c *core.Cluster) reader {
 			return err
 		}
 		questions := lists.Map(keys, func(key string) e2e.ReadQuery { return e2e.ReadQuery{Key: key, Version: version, Shard: true} })
-		_, err = n.Gateway.EndToEnd.Holder(s).Read(ctx, e2e.Read{Namespace: app.String(), Queries: questions})
+		_, err = n.Gateway.EndToEnd.For(s).Read(ctx, e2e.Read{Namespace: app.String(), Queries: questions})
 		return err
 	}
 }

@@ -35,6 +35,6 @@
 // A batch takes those steps one after the other. One read without a value confirms the state of the namespace, and finds
 // all versions in one snapshot (batch_get.go). Then each fetch collects the shards of many of them (batch_values.go).
 //
-// An end-to-end client trusts no gateway. It runs both protocols itself, and this node serves it as one [Holder] among
+// An end-to-end client trusts no gateway. It runs both protocols itself, and this node serves it as one holder among
 // several (end_to_end*.go).
 package gateway

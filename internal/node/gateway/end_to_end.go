@@ -114,19 +114,19 @@ func (e *EndToEnd) Configs() ([][]byte, error) {
 	return meta.WriteChain(all), err
 }
 
-// Holder serves the messages of package protocol/e2e. Its session is that of an end-to-end client.
-type Holder struct {
+// EndToEndSession serves the messages of package protocol/e2e for one end-to-end client.
+type EndToEndSession struct {
 	server  *EndToEnd
 	session *Session
 }
 
-// Holder returns this node's holder side for a session from Authenticate.
-func (e *EndToEnd) Holder(s *Session) Holder { return Holder{e, s} }
+// For returns what serves a session from Authenticate.
+func (e *EndToEnd) For(s *Session) EndToEndSession { return EndToEndSession{e, s} }
 
 var errTooManyQueries = request.BatchTooLarge(fmt.Sprintf("ask about more than %d secrets", e2e.MaxReadQueries))
 
 // Rights returns the caller's verbs on each name.
-func (h Holder) Rights(ctx context.Context, names []e2e.Name) ([]auth.Verb, error) {
+func (h EndToEndSession) Rights(ctx context.Context, names []e2e.Name) ([]auth.Verb, error) {
 	if len(names) > e2e.MaxReadQueries {
 		return nil, errTooManyQueries
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // Outcome waits for the outcome of one of the caller's transactions, for half the time of a request at most.
-func (h Holder) Outcome(ctx context.Context, q e2e.Outcome) (e2e.Verdict, error) {
+func (h EndToEndSession) Outcome(ctx context.Context, q e2e.Outcome) (e2e.Verdict, error) {
 	t, err := dsv.ParseTxID(q.Operation)
 	if err != nil || int(t.Partition) >= h.server.partitions.Count() {
 		return e2e.Verdict{}, e2e.ErrMalformed
@@ -23,7 +23,7 @@ func (h Holder) Outcome(ctx context.Context, q e2e.Outcome) (e2e.Verdict, error)
 	return h.awaitOutcome(ctx, t, q.Epoch)
 }
 
-func (h Holder) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (e2e.Verdict, error) {
+func (h EndToEndSession) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (e2e.Verdict, error) {
 	ctx, cancel := context.WithTimeout(ctx, h.server.timeout/2)
 	defer cancel()
 	for {
@@ -39,7 +39,7 @@ func (h Holder) awaitOutcome(ctx context.Context, t dsv.TxID, epoch uint64) (e2e
 
 // appliedOutcome returns the outcome of a transaction, as far as this node has applied the log. epoch is that of the
 // transaction's PREPARE, or 0 if it is unknown.
-func (h Holder) appliedOutcome(t dsv.TxID, epoch uint64) (e2e.Verdict, error) {
+func (h EndToEndSession) appliedOutcome(t dsv.TxID, epoch uint64) (e2e.Verdict, error) {
 	// The epoch is read first. A COMMIT that the later snapshot lacks then comes after that CONFIG, and is void.
 	superseded := epoch != 0 && h.server.partitions.ConfigOf(t.Partition).Epoch > epoch
 	st, err := h.server.secrets.lookupTx(t)
@@ -72,7 +72,7 @@ func (h Holder) appliedOutcome(t dsv.TxID, epoch uint64) (e2e.Verdict, error) {
 }
 
 // Key strictly reads the outcome that is stored under one of the caller's idempotency keys.
-func (h Holder) Key(ctx context.Context, q e2e.Key) (e2e.Verdict, error) {
+func (h EndToEndSession) Key(ctx context.Context, q e2e.Key) (e2e.Verdict, error) {
 	w, err := h.newWrite(q)
 	if err != nil {
 		return e2e.Verdict{}, err

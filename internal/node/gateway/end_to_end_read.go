@@ -108,7 +108,7 @@ type HolderReadResult struct {
 
 // Read answers queries from one snapshot, and writes an audit record for each shard that it returns. The caller wipes
 // the shards, even after an error.
-func (h Holder) Read(ctx context.Context, q e2e.Read) (out HolderReadResult, _ error) {
+func (h EndToEndSession) Read(ctx context.Context, q e2e.Read) (out HolderReadResult, _ error) {
 	ns, keys, err := parseRead(q)
 	if err != nil {
 		return out, err
@@ -167,7 +167,7 @@ func readOptionsOf(q e2e.ReadQuery) dsv.ReadOptions {
 }
 
 // lookupAll finds the version for each query, and fills in progress.
-func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, keys []dsv.Key, progress *e2e.Progress) ([]match, error) {
+func (h EndToEndSession) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, keys []dsv.Key, progress *e2e.Progress) ([]match, error) {
 	p := h.server.partitions.PartitionOf(ns)
 	if err := h.session.Charge(len(keys) * 2 * versionBytes); err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func (h Holder) lookupAll(ctx context.Context, q e2e.Read, ns dsv.Namespace, key
 }
 
 // buildItem returns the result of the query at an index.
-func (h Holder) buildItem(path dsv.Path, q e2e.Read, index int, m match) (e2e.Item, error) {
+func (h EndToEndSession) buildItem(path dsv.Path, q e2e.Read, index int, m match) (e2e.Item, error) {
 	if m.err == nil && m.version.Deleted != nil { // A query by Number must not reveal what a delete hides.
 		m.err = errDeleted
 	}
@@ -273,7 +273,7 @@ func (h Holder) buildItem(path dsv.Path, q e2e.Read, index int, m match) (e2e.It
 }
 
 // collectShards returns this holder's shard of each item that names a share set.
-func (h Holder) collectShards(ctx context.Context, items []e2e.Item, matches []match) ([][]byte, error) {
+func (h EndToEndSession) collectShards(ctx context.Context, items []e2e.Item, matches []match) ([][]byte, error) {
 	size := 0
 	for _, item := range items {
 		if item.ShareSet != nil {
@@ -307,7 +307,7 @@ func (h Holder) collectShards(ctx context.Context, items []e2e.Item, matches []m
 
 // triggerRepair reports the state of this holder's own shards to the repairer, since it sees no others. It does not
 // wait for a repair: the client needs this response in order to try another holder.
-func (h Holder) triggerRepair(items []e2e.Item, matches []match, shards [][]byte) {
+func (h EndToEndSession) triggerRepair(items []e2e.Item, matches []match, shards [][]byte) {
 	first := slices.IndexFunc(items, func(item e2e.Item) bool { return item.ShareSet != nil })
 	if first < 0 || h.server.repair == nil {
 		return
@@ -330,7 +330,7 @@ func (h Holder) triggerRepair(items []e2e.Item, matches []match, shards [][]byte
 }
 
 // fetchShards reads the small shards in one batch, and each other one by itself.
-func (h Holder) fetchShards(ctx context.Context, items []e2e.Item, matches []match) ([][]byte, error) {
+func (h EndToEndSession) fetchShards(ctx context.Context, items []e2e.Item, matches []match) ([][]byte, error) {
 	shards := make([][]byte, len(items))
 	batch := replica.FetchRequest{ShardOnly: true}
 	var indexes []int

@@ -12,7 +12,7 @@ import (
 )
 
 // Child returns what the client needs to make a child of its token.
-func (h Holder) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err error) {
+func (h EndToEndSession) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err error) {
 	h.session.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
 	if terms.Narrowing, err = h.session.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
@@ -24,7 +24,7 @@ func (h Holder) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err
 }
 
 // Lookup describes the caller's token or one of its children.
-func (h Holder) Lookup(ctx context.Context, q e2e.Token) (dsv.Identity, error) {
+func (h EndToEndSession) Lookup(ctx context.Context, q e2e.Token) (dsv.Identity, error) {
 	found, err := h.server.logins.LookupToken(ctx, h.session, dsv.TokenRef{Accessor: q.Accessor})
 	if err != nil {
 		return dsv.Identity{}, err
@@ -33,7 +33,7 @@ func (h Holder) Lookup(ctx context.Context, q e2e.Token) (dsv.Identity, error) {
 }
 
 // Revoke stores at this node a revocation that the client has signed. It also succeeds for a child that is no longer valid.
-func (h Holder) Revoke(ctx context.Context, q e2e.Token) (revoked bool, _ error) {
+func (h EndToEndSession) Revoke(ctx context.Context, q e2e.Token) (revoked bool, _ error) {
 	ref := dsv.TokenRef{Accessor: q.Accessor}
 	_, chain, err := h.server.logins.resolveTokenRef(h.session, ref)
 	switch {

@@ -25,7 +25,7 @@ import (
 
 // Begin returns what a client needs to build PREPARE. It fails if the log does not answer, since that is the last
 // moment at which the client can be told that nothing took effect.
-func (h Holder) Begin(ctx context.Context, q e2e.Begin) (out e2e.BeginResponse, _ error) {
+func (h EndToEndSession) Begin(ctx context.Context, q e2e.Begin) (out e2e.BeginResponse, _ error) {
 	w, err := h.authorizeBegin(q)
 	if err != nil {
 		return out, err
@@ -66,7 +66,7 @@ func (h Holder) Begin(ctx context.Context, q e2e.Begin) (out e2e.BeginResponse, 
 	return out, err
 }
 
-func (h Holder) authorizeBegin(q e2e.Begin) (*request.Write, error) {
+func (h EndToEndSession) authorizeBegin(q e2e.Begin) (*request.Write, error) {
 	w, err := h.newWrite(q.Key)
 	if err != nil {
 		return nil, err
@@ -91,14 +91,14 @@ func (h Holder) authorizeBegin(q e2e.Begin) (*request.Write, error) {
 }
 
 // newWrite returns a write of the caller, under an idempotency key, that has no operations yet.
-func (h Holder) newWrite(key e2e.Key) (*request.Write, error) {
+func (h EndToEndSession) newWrite(key e2e.Key) (*request.Write, error) {
 	m := Meta{IdempotencyKey: key.IdempotencyKey}
 	ns, err := dsv.ParseNamespace(key.Namespace)
 	return new(request.NewWrite(h.session.author(), ns, nil, m)), cmp.Or(err, m.Validate())
 }
 
 // probeLog returns nil if this node may append to a partition, and the log has just answered.
-func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
+func (h EndToEndSession) probeLog(ctx context.Context, p dsv.Partition) error {
 	if err := h.server.health.CanWrite(p); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (h Holder) probeLog(ctx context.Context, p dsv.Partition) error {
 }
 
 // Copy returns what the log has to store about the copy that the purge of a move names.
-func (h Holder) Copy(ctx context.Context, q e2e.Move) (*metapb.Copy, error) {
+func (h EndToEndSession) Copy(ctx context.Context, q e2e.Move) (*metapb.Copy, error) {
 	from, err := q.From.Path()
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func (h Holder) Copy(ctx context.Context, q e2e.Move) (*metapb.Copy, error) {
 
 // Prepare durably stores this holder's part of a write, after making both a gateway's checks and a holder's. maxValue
 // is the size of the largest value that this node accepts.
-func (h Holder) Prepare(ctx context.Context, q e2e.Prepare, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
+func (h EndToEndSession) Prepare(ctx context.Context, q e2e.Prepare, prepare []byte, shards [][]byte, maxValue int) (*metapb.Ack, error) {
 	p, err := h.readPrepare(ctx, prepare)
 	if err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func (h Holder) Prepare(ctx context.Context, q e2e.Prepare, prepare []byte, shar
 
 // readPrepare decodes a PREPARE, and checks that it is the caller's and that the caller has the rights for it. It
 // decodes only one at a time for each caller, because a forged one can take much time and memory.
-func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
+func (h EndToEndSession) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error) {
 	unlock, err := h.server.secrets.cpu.Lock(ctx, h.session.Caller.Account+" prepares")
 	if err != nil {
 		return nil, errBusy
@@ -164,7 +164,7 @@ func (h Holder) readPrepare(ctx context.Context, b []byte) (*meta.Prepare, error
 }
 
 // checkOps makes those checks of a gateway that neither a holder nor the log repeats.
-func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) error {
+func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) error {
 	size := 0
 	for i, op := range p.Msg.GetOps() {
 		size += int(op.GetPaddedSize())
@@ -196,7 +196,7 @@ func (h Holder) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) err
 
 // Commit appends the COMMIT of an undecided transaction if that COMMIT would be valid, and then waits like Outcome. The
 // holder that appends the COMMIT writes the audit records, as a gateway does.
-func (h Holder) Commit(ctx context.Context, q e2e.Commit, prepare []byte) (e2e.Verdict, error) {
+func (h EndToEndSession) Commit(ctx context.Context, q e2e.Commit, prepare []byte) (e2e.Verdict, error) {
 	p, err := h.readPrepare(ctx, prepare)
 	if err != nil {
 		return e2e.Verdict{}, err
@@ -223,7 +223,7 @@ func (h Holder) Commit(ctx context.Context, q e2e.Commit, prepare []byte) (e2e.V
 }
 
 // verifyCommit returns a COMMIT with w acknowledgements that the holders' active stores have signed.
-func (h Holder) verifyCommit(q e2e.Commit, p *meta.Prepare) (*metapb.Commit, error) {
+func (h EndToEndSession) verifyCommit(q e2e.Commit, p *meta.Prepare) (*metapb.Commit, error) {
 	holders, err := h.server.partitions.Holders(p.NS)
 	if err != nil {
 		return nil, err
@@ -246,7 +246,7 @@ func (h Holder) verifyCommit(q e2e.Commit, p *meta.Prepare) (*metapb.Commit, err
 	return nil, dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, "too few acknowledgements are signed by the nodes' stores")
 }
 
-func (h Holder) auditCommit(p *meta.Prepare, v e2e.Verdict) {
+func (h EndToEndSession) auditCommit(p *meta.Prepare, v e2e.Verdict) {
 	req := &txn.Request{Write: request.WriteOf(p)}
 	var err error
 	switch v.Status.State {

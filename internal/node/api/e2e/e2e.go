@@ -48,14 +48,14 @@ func (p Protocol) Routes() []api.Route {
 		multipartRoute(e2e.PathRead, read),
 		multipartRoute(e2e.PathPrepare, prepare),
 		multipartRoute(e2e.PathCommit, commit),
-		messageRoute(e2e.PathRights, gateway.Holder.Rights),
-		messageRoute(e2e.PathCopy, gateway.Holder.Copy),
-		messageRoute(e2e.PathKey, gateway.Holder.Key),
-		messageRoute(e2e.PathBegin, gateway.Holder.Begin),
-		messageRoute(e2e.PathOutcome, gateway.Holder.Outcome),
-		messageRoute(e2e.PathChild, gateway.Holder.Child),
-		messageRoute(e2e.PathLookup, gateway.Holder.Lookup),
-		messageRoute(e2e.PathRevoke, gateway.Holder.Revoke),
+		messageRoute(e2e.PathRights, gateway.EndToEndSession.Rights),
+		messageRoute(e2e.PathCopy, gateway.EndToEndSession.Copy),
+		messageRoute(e2e.PathKey, gateway.EndToEndSession.Key),
+		messageRoute(e2e.PathBegin, gateway.EndToEndSession.Begin),
+		messageRoute(e2e.PathOutcome, gateway.EndToEndSession.Outcome),
+		messageRoute(e2e.PathChild, gateway.EndToEndSession.Child),
+		messageRoute(e2e.PathLookup, gateway.EndToEndSession.Lookup),
+		messageRoute(e2e.PathRevoke, gateway.EndToEndSession.Revoke),
 	)
 }
 
@@ -66,10 +66,10 @@ func (p Protocol) config(c *api.Call) error {
 
 // multipartRoute returns a route whose handler gets the decoded message and the binary parts that follow it. They are
 // wiped when it returns.
-func multipartRoute[Q any](path string, handle func(*api.Call, gateway.Holder, Q, [][]byte) error) api.Route {
+func multipartRoute[Q any](path string, handle func(*api.Call, gateway.EndToEndSession, Q, [][]byte) error) api.Route {
 	return api.Route{Method: http.MethodPost, Pattern: path, Guard: api.Authenticated, Handle: func(c *api.Call) error {
 		return receive(c, e2e.MaxBody, func(q Q, parts [][]byte) error {
-			return handle(c, c.Gateway.EndToEnd.Holder(c.Session), q, parts)
+			return handle(c, c.Gateway.EndToEnd.For(c.Session), q, parts)
 		})
 	}}
 }
@@ -110,21 +110,21 @@ func receive[Q any](c *api.Call, limit int, handle func(Q, [][]byte) error) erro
 }
 
 // messageRoute returns a route that takes one message and answers with one.
-func messageRoute[Q, A any](path string, serve func(gateway.Holder, context.Context, Q) (A, error)) api.Route {
-	return multipartRoute(path, func(c *api.Call, h gateway.Holder, q Q, _ [][]byte) error {
+func messageRoute[Q, A any](path string, serve func(gateway.EndToEndSession, context.Context, Q) (A, error)) api.Route {
+	return multipartRoute(path, func(c *api.Call, h gateway.EndToEndSession, q Q, _ [][]byte) error {
 		response, err := serve(h, c.Context(), q)
 		return send(c, response, err)
 	})
 }
 
-func read(c *api.Call, h gateway.Holder, q e2e.Read, _ [][]byte) error {
+func read(c *api.Call, h gateway.EndToEndSession, q e2e.Read, _ [][]byte) error {
 	got, err := h.Read(c.Context(), q)
 	defer crypt.Wipe(got.Shards)
 	progress, _ := json.Marshal(got.Progress) // Plain fields always encode.
 	return send(c, got.Items, err, append([][]byte{progress}, got.Shards...)...)
 }
 
-func prepare(c *api.Call, h gateway.Holder, q e2e.Prepare, parts [][]byte) error {
+func prepare(c *api.Call, h gateway.EndToEndSession, q e2e.Prepare, parts [][]byte) error {
 	if len(parts) == 0 {
 		return e2e.ErrMalformed
 	}
@@ -137,7 +137,7 @@ func prepare(c *api.Call, h gateway.Holder, q e2e.Prepare, parts [][]byte) error
 	return send(c, ack, err)
 }
 
-func commit(c *api.Call, h gateway.Holder, q e2e.Commit, parts [][]byte) error {
+func commit(c *api.Call, h gateway.EndToEndSession, q e2e.Commit, parts [][]byte) error {
 	if len(parts) != 1 {
 		return e2e.ErrMalformed
 	}
