@@ -138,7 +138,7 @@ func Judge(answer dsv.AuditReaders) dsv.AuditReaders {
 	switch {
 	case len(answer.Behind) > 0:
 		answer.Verdict = dsv.AuditSomebodyBehind
-	case len(answer.Uncertain) > 0, !AreComplete(answer.AuditCoverage), answer.Partial, answer.NoSecret:
+	case len(answer.Uncertain) > 0, !answer.ReadsComplete, answer.Partial, answer.NoSecret:
 		answer.Verdict = dsv.AuditUndecided
 	default:
 		answer.Verdict = dsv.AuditNobodyBehind
@@ -149,12 +149,6 @@ func Judge(answer dsv.AuditReaders) dsv.AuditReaders {
 // Lists returns the lists of an answer.
 func Lists(answer *dsv.AuditReaders) []*[]dsv.AuditReader {
 	return []*[]dsv.AuditReader{&answer.Behind, &answer.Current, &answer.Ended, &answer.Uncertain}
-}
-
-// AreComplete reports whether an answer has every read of a value. It also handles the answer of an earlier release,
-// which lists no gaps.
-func AreComplete(c dsv.AuditCoverage) bool {
-	return c.ReadsComplete || c.Gaps == nil && !c.ReadsCompleteSince.IsZero()
 }
 
 func compare(a, b dsv.AuditReader) int {

@@ -285,7 +285,7 @@ func (o *behindOptions) warnOfMissingReads(a *cmdutil.App, answer dsv.AuditReade
 	if o.hasPartialRights {
 		warnOfPartialAnswer(a, f)
 	}
-	if !isComplete(answer.AuditCoverage) {
+	if !answer.Complete {
 		_ = reportCoverage(a, answer.AuditCoverage, f.Since) // The verdict decides whether a gap matters.
 	}
 }

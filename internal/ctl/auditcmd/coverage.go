@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
@@ -17,12 +16,6 @@ import (
 )
 
 const auditExitCodes = "The exit code is 6 if the audit log has a gap in the time that the answer covers."
-
-// isComplete reports whether no audit record is missing. It also handles the answer of an earlier release, which lists
-// no gaps.
-func isComplete(c dsv.AuditCoverage) bool {
-	return len(c.Gaps) == 0 && (c.Complete || !c.CompleteSince.IsZero())
-}
 
 // coverageSince narrows the coverage of a query over all time to the time from since on.
 func coverageSince(c dsv.AuditCoverage, since time.Time) dsv.AuditCoverage {
@@ -64,7 +57,7 @@ func union[T comparable](a, b []T) []T {
 
 // reportCoverage warns of the audit records that are missing from since on. If there are any, it returns the exit code.
 func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
-	if isComplete(c) {
+	if c.Complete {
 		if c.CompleteSince.After(since) {
 			a.Note("complete since %s", output.FormatTime(c.CompleteSince))
 		}
@@ -78,7 +71,7 @@ func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error 
 	}
 	warnOfGaps(a, c.Gaps)
 	switch {
-	case readers.AreComplete(c):
+	case c.ReadsComplete:
 		a.Note("every read of a value still shows; other events may be missing")
 	case c.ReadsCompleteSince.IsZero():
 		a.Note("WARNING: the records of too many nodes are missing, so reads may be missing too")

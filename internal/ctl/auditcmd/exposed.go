@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
@@ -68,7 +67,7 @@ you ask for, or if --compare could not read something.`,
 		if err != nil {
 			return err
 		}
-		if len(found.Reads) == 0 && readers.AreComplete(found.AuditCoverage) {
+		if len(found.Reads) == 0 && found.ReadsComplete {
 			a.Note("no read or write by this caller is recorded")
 		}
 		if o.compare {

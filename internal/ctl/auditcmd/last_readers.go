@@ -6,7 +6,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -44,7 +43,7 @@ func NoteLastReaders(ctx context.Context, a *cmdutil.App, c *client.Client, p ds
 	for _, doubt := range lookup.ReaderDoubts(slices.DeleteFunc(answer.Uncertain, isSpared)) {
 		a.Note("WARNING: %s", doubt)
 	}
-	if !readers.AreComplete(answer.AuditCoverage) {
+	if !answer.ReadsComplete {
 		a.Note("WARNING: readers may be missing: dsvctl audit readers %s --behind says why", p)
 	}
 }

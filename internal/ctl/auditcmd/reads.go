@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -81,7 +80,7 @@ func listReads(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.Audi
 		return err
 	}
 	err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads, f.Key == "") })
-	if len(found.Reads) == 0 && readers.AreComplete(found.AuditCoverage) {
+	if len(found.Reads) == 0 && found.ReadsComplete {
 		a.Note("no read of %s is recorded", f.Namespace+":"+f.Key)
 	}
 	incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
@@ -151,7 +150,7 @@ func ReadersFor(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Pat
 		return nil
 	}
 	found, err := c.AuditReads(ctx, dsv.AuditFilter{Namespace: p.NS.String(), Key: p.Key.String()}, dsv.AuditByCaller)
-	if err != nil || !readers.AreComplete(found.AuditCoverage) {
+	if err != nil || !found.ReadsComplete {
 		a.Note("readers may be missing: dsvctl audit readers %s says why", p)
 	}
 	return slices.DeleteFunc(found.Reads, onlyFetched)

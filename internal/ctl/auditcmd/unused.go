@@ -63,7 +63,7 @@ so tokens with the observe right are listed separately, and never as unused.
 // reportUnusedCoverage is reportCoverage for an answer that rests on the absence of records. A log that began after
 // since covers only an empty answer.
 func reportUnusedCoverage(a *cmdutil.App, coverage dsv.AuditCoverage, since time.Time, listed int) error {
-	if !isComplete(coverage) {
+	if !coverage.Complete {
 		return reportCoverage(a, coverage, since)
 	}
 	if listed > 0 && coverage.ReadsCompleteSince.After(since) {

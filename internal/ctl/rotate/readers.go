@@ -90,7 +90,7 @@ func (j *job) findReaders(ctx context.Context, toRevoke versionRange) error {
 		return fmt.Errorf("%s. If they do not use it, add them to except in the file", lookup.ReaderDoubts(summed)[0])
 	}
 	switch coverage := answer.AuditCoverage; {
-	case readers.AreComplete(coverage):
+	case coverage.ReadsComplete:
 	case lacksOnlyExpired(coverage):
 		j.result.Notes = append(j.result.Notes, "the audit log keeps only the reads since "+output.FormatTime(coverage.ReadsCompleteSince))
 	default:
