@@ -79,12 +79,6 @@ func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
 				must(t, errors.Join(old.Node(i).Stop(), change(), old.Node(i).Start(), old.WaitReady(t.Context(), i)))
 				old.settle(t)
 			}
-			upgrade := func(i int) {
-				restart(i, func() error {
-					old.Node(i).Use(release.Tree.Bin(t))
-					return nil
-				})
-			}
 			old.settle(t)
 			old.site.mustCtl(t, old.bin, "keys", "rotate", "n2")
 			old.settle(t)
@@ -94,18 +88,17 @@ func TestAuditGapsFromBeforeAnUpgrade(t *testing.T) {
 			// Without the heads that n2 has witnessed, nobody knows of the first chain of n1.
 			restart(1, func() error { return os.RemoveAll(old.DataDir(1) + "/audit/heads") })
 
-			for i := range old.Nodes() {
-				upgrade(i)
-				c := old.site.client(t, old.Layout().Token(), old.Endpoint(0))
-				reads, err := c.AuditReads(t.Context(), dsv.AuditFilter{}, dsv.AuditByCaller)
-				must(t, err)
-				var lacking []dsv.NodeID
-				for _, gap := range reads.Gaps {
-					lacking = append(lacking, gap.Node)
-				}
-				if !slices.Equal(slices.Compact(lacking), []dsv.NodeID{"n1", "n3", "n4", "n5"}) || reads.ReadsComplete {
-					t.Errorf("with %d nodes upgraded: %+v", i+1, reads.AuditCoverage)
-				}
+			old.restartWithTree(t)
+			old.site.upgradeLog(t, old.Layout().OperatorKey(1))
+			c := old.site.client(t, old.Layout().Token(), old.Endpoint(0))
+			reads, err := c.AuditReads(t.Context(), dsv.AuditFilter{}, dsv.AuditByCaller)
+			must(t, err)
+			var lacking []dsv.NodeID
+			for _, gap := range reads.Gaps {
+				lacking = append(lacking, gap.Node)
+			}
+			if !slices.Equal(slices.Compact(lacking), []dsv.NodeID{"n1", "n3", "n4", "n5"}) || reads.ReadsComplete {
+				t.Errorf("the coverage is %+v", reads.AuditCoverage)
 			}
 		})
 	}

@@ -51,12 +51,13 @@ func fingerprint(value string) string {
 	return fmt.Sprintf("%d bytes, SHA-256 %x", len(value), sha256.Sum256([]byte(value)))
 }
 
-// readContent reads every version of every secret, and every setting, through one node.
+// readContent reads every version of every secret, and every setting, through one node. Names and histories come from
+// that node's own store, so that no other node can make up for a loss.
 func (s site) readContent(t *testing.T, endpoint string) content {
 	t.Helper()
 	c := s.client(t, s.lay.Token(), endpoint)
 	all := content{Secrets: map[string]secret{}, Tokens: map[string]dsv.Token{}}
-	everything := &dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
+	everything := &dsv.ListOptions{Deleted: true, Limit: dsv.MaxList, Consistency: dsv.Index}
 	namespaces, err := c.Namespaces(t.Context(), everything)
 	must(t, err)
 	for _, name := range namespaces.Namespaces {
@@ -65,7 +66,7 @@ func (s site) readContent(t *testing.T, endpoint string) content {
 		names, err := c.List(t.Context(), namespace, everything)
 		must(t, err)
 		for _, listed := range names.Names {
-			all.Secrets[name+":"+listed.Key] = readSecret(t, c, name, listed)
+			all.Secrets[name+":"+listed.Key] = readSecret(t, c, name, listed, dsv.Index)
 		}
 	}
 	tokens, err := c.ListTokens(t.Context())
@@ -93,11 +94,11 @@ func listOf(list []string, single string) []string {
 	return list
 }
 
-func readSecret(t *testing.T, c *client.Client, namespace string, listed dsv.Name) secret {
+func readSecret(t *testing.T, c *client.Client, namespace string, listed dsv.Name, consistency dsv.Consistency) secret {
 	t.Helper()
 	path, err := dsv.ParsePath(namespace, listed.Key)
 	must(t, err)
-	history, err := c.History(t.Context(), path, nil)
+	history, err := c.History(t.Context(), path, &dsv.ReadOptions{Consistency: consistency})
 	must(t, err)
 	s := secret{Listed: listed, Versions: history.Versions, Authors: history.Authors}
 	for _, version := range history.Versions {

@@ -2,7 +2,6 @@ package compat
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -10,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,12 +55,14 @@ func TestData(t *testing.T) {
 				})
 				t.Run("restore backups", func(t *testing.T) {
 					t.Parallel()
-					if r.HasLevel7() { // A practice takes no new binding, so no job could log in there.
-						old.restore(t)
-						return
-					}
-					old.restore(t, "--practice").checkPractice(t, old.Layout().OperatorKey(1))
+					old.restore(t)
 				})
+				if r == release.Supported[0] {
+					t.Run("practice a restore", func(t *testing.T) {
+						t.Parallel()
+						old.restore(t, "--practice").checkPractice(t, old.Layout().OperatorKey(1))
+					})
+				}
 			})
 		}
 	}
@@ -211,21 +213,56 @@ type check struct {
 	run  func(t *testing.T)
 }
 
-// upgrade ends every process, and starts the tree's programs on the same files. The keepers lose their shares, so
-// the root keys must come from the custodians' old key files.
+// upgrade takes the cluster to the tree's programs and level, and compares all that it holds at each step.
 func (old *oldCluster) upgrade(t *testing.T) {
-	bin := release.Tree.Bin(t)
 	s := old.site
-	stores := old.settle(t)
+	old.settle(t)
 	var checks []check
 	if s.extended {
-		checks = []check{old.watchVaultRoutes(t), old.watchLogins(t), old.watchAuditLog(t)}
+		checks = append(checks, old.watchLogins(t), old.watchAuditLog(t))
 	}
 	if s.level6 {
 		checks = append(checks, old.watchAccessors(t))
 	}
-	oldMetrics := parseMetrics(scrape(t, old.Cluster))
+	var names []check
+	if old.release == release.Latest() {
+		checks = append(checks, old.watchVaultRoutes(t))
+		names = []check{old.watchDsvctl(), old.watchMetrics(t)}
+	}
 
+	old.restartWithTree(t)
+	expectContent(t, s, old.content, old.samples...)
+	if strings.Count(scrape(t, old.Cluster), "\ndsv_shard_repairs_total 0\n") != old.Nodes() {
+		t.Error("a node has repaired shards, so its store did not open whole")
+	}
+	if s.level7 { // Below that level, the nodes take no changes yet.
+		runChecks(t, checks)
+	}
+	t.Run("init finds the cluster directory complete", func(t *testing.T) {
+		out := s.mustCtl(t, release.Tree.Bin(t), "init", "--dir", old.Layout().Dir)
+		if regexp.MustCompile(`(?m)^made `).MatchString(out) {
+			t.Errorf("init has replaced files:\n%s", out)
+		}
+	})
+	runChecks(t, names)
+	t.Run("raise the level", func(t *testing.T) {
+		old.raiseLevel(t, checks)
+	})
+}
+
+func runChecks(t *testing.T, checks []check) {
+	for _, c := range checks {
+		t.Run(c.name, c.run)
+	}
+}
+
+// restartWithTree ends every process, and starts the tree's programs on the same files. The keepers lose their shares,
+// so the root keys must come from the custodians' old key files.
+func (old *oldCluster) restartWithTree(t *testing.T) {
+	t.Helper()
+	bin := release.Tree.Bin(t)
+	s := old.site
+	stores := old.settle(t)
 	const closedCleanly = 2 // The other nodes are killed.
 	for i := range closedCleanly {
 		must(t, old.Node(i).Stop())
@@ -257,125 +294,6 @@ func (old *oldCluster) upgrade(t *testing.T) {
 	if diff := cmp.Diff(stores[:closedCleanly], old.settle(t)[:closedCleanly]); diff != "" {
 		t.Errorf("the clean close of a store was not recognized (-old +new):\n%s", diff)
 	}
-	expectContent(t, s, old.content, old.samples...)
-	if strings.Count(scrape(t, old.Cluster), "\ndsv_shard_repairs_total 0\n") != old.Nodes() {
-		t.Error("a node has repaired shards, so its store did not open whole")
-	}
-
-	for _, c := range checks {
-		t.Run(c.name, c.run)
-	}
-	t.Run("init finds the cluster directory complete", func(t *testing.T) {
-		out := s.mustCtl(t, bin, "init", "--dir", old.Layout().Dir)
-		if regexp.MustCompile(`(?m)^made `).MatchString(out) {
-			t.Errorf("init has replaced files:\n%s", out)
-		}
-	})
-	if old.release == release.Latest() {
-		old.compareNames(t, oldMetrics)
-	}
-	t.Run("raise the level", func(t *testing.T) {
-		old.raiseLevel(t, checks)
-	})
-}
-
-// compareNames checks that the tree's nodes serve the old dsvctl, and have the old metrics.
-func (old *oldCluster) compareNames(t *testing.T, oldMetrics facts) {
-	s, bin := old.site, release.Tree.Bin(t)
-	t.Run("the old dsvctl works", func(t *testing.T) {
-		written := writeSample(t, s, old.bin, "third")
-		written.check(t, s, s.content(t))
-		old.settle(t)
-		s.mustCtl(t, old.bin, "backup", "verify", old.backUp(t, 0, t.TempDir()), "--cluster", old.Layout().CustodianCluster())
-	})
-	t.Run("both dsvctl answer alike", func(t *testing.T) {
-		compareAnswers(t, s, old.bin, bin)
-	})
-	t.Run("metrics", func(t *testing.T) {
-		// The new nodes have served the same requests as the old ones by now.
-		if !oldMetrics["dsv_http_request_duration_seconds_count has the label route"] {
-			t.Fatalf("the old metrics were not understood: %v", oldMetrics)
-		}
-		report(t, oldMetrics.without(parseMetrics(scrape(t, old.Cluster))))
-	})
-}
-
-// level7Commands are the further commands that compareAnswers runs on a site of level 7.
-var level7Commands = []string{
-	"ns limits first/locked",
-	"secret purge first/locked:KEPT --yes",
-	"issuer show first-e2e",
-	"secret metadata rotation/first:HALF",
-	"secret get first:MOVED",
-	"secret history first/copy:EXPOSED",
-}
-
-// compareAnswers checks that scripts get the same exit codes from both programs, and every JSON field of the old one.
-func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
-	commands := []string{
-		"status",
-		"ns list",
-		"token list",
-		"shards first:PLAIN",
-		"secret list -n first --deleted",
-		"secret get first:PLAIN --version 2",
-		"secret history first:UNDELETED",
-		"secret history first:PARTLY",
-		"secret get first:MISSING",
-		"secret get first:DELETED",
-		"secret get first:PARTLY --version 1",
-		"secret create first:PLAIN -",
-		"secret put first:PLAIN - --if-version 1",
-		"secret get first:PLAIN --no-such-flag",
-	}
-	if s.extended {
-		commands = append(commands, extendedCommands...)
-	}
-	if s.level6 {
-		commands = append(commands, "mount list", "secret history first:DONE", "access who first:PLAIN", "secret get protected:first")
-	}
-	if s.level7 {
-		commands = append(commands, level7Commands...)
-	}
-	for _, command := range commands {
-		args := append(strings.Fields(command), "-o", "json")
-		oldOut, oldErr := s.ctl(t, oldBin, "value", args...)
-		newOut, newErr := s.ctl(t, newBin, "value", args...)
-		if exitCode(t, oldErr) != exitCode(t, newErr) {
-			t.Errorf("the exit code of %s has changed:\nold: %v\nnew: %v", command, oldErr, newErr)
-		}
-		if oldErr == nil && newErr == nil {
-			report(t, jsonFields(t, command, oldOut).without(jsonFields(t, command, newOut)))
-		}
-	}
-}
-
-// jsonFields returns the path and type of each value in the JSON output of a command.
-func jsonFields(t *testing.T, command, text string) facts {
-	t.Helper()
-	var root any
-	must(t, json.Unmarshal([]byte(text), &root))
-	fields := facts{}
-	var add func(path string, value any)
-	add = func(path string, value any) {
-		fields[fmt.Sprintf("%s: %s is a %T", command, path, value)] = true
-		for name, field := range asObject(value) {
-			add(path+"."+name, field)
-		}
-		elements, _ := value.([]any)
-		for _, element := range elements {
-			add(path+"[]", element)
-		}
-	}
-	add("", root)
-	return fields
-}
-
-func TestOutputComparisonCanFail(t *testing.T) {
-	before := jsonFields(t, "list", `{"names": [{"key": "A", "version": 1}]}`)
-	breaks := before.without(jsonFields(t, "list", `{"names": [{"name": "A", "version": "1"}]}`))
-	expectBreak(t, breaks, ".names[].key is a string")
-	expectBreak(t, breaks, ".names[].version is a float64")
 }
 
 // restore makes a new cluster with the tree's programs, from the old backups, custodians' keys and operator key.
@@ -429,6 +347,9 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	defer cancel()
 	must(t, c.WaitAll(ctx))
 
+	if !slices.Contains(flags, "--practice") {
+		s.upgradeLog(t, lay.OperatorKey(2))
+	}
 	if s.level6 {
 		s.pin(t, old.site.endToEndToken) // All members have new keys.
 	}
@@ -442,8 +363,8 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	maps.Copy(want.Tokens, old.content.Tokens)
 	expectContent(t, s, want, old.samples...)
 	if s.level6 {
-		old.samples[0].finishRotations(t, s, old.bin)
-		s.useEndToEndChild(t, old.bin)
+		old.samples[0].finishRotations(t, s, bin)
+		s.useEndToEndChild(t, bin)
 	}
 	if s.level7 {
 		old.samples[1].bindEndToEnd(t, s, bin)
@@ -452,7 +373,7 @@ func (old *oldCluster) restore(t *testing.T, flags ...string) site {
 	return s
 }
 
-// checkPractice checks that a practice restore is marked, although it has the level of its old backups.
+// checkPractice checks that a practice restore is marked, although its backups are older than that mark.
 func (s site) checkPractice(t *testing.T, operatorKey string) {
 	for _, args := range [][]string{
 		{"token", "create", "--name", "new", "--prefix", "first", "--verb", "read"},

@@ -8,7 +8,8 @@
 //	commands_test.go  commands and flags of dsvctl and dsvnode
 //	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's files; environment variables
 //	metrics_test.go   metric names and labels
-//	data_test.go      stores, backups, key files and the directory of `dsvnode dev`; the old dsvctl on new nodes
+//	dsvctl_test.go    the old dsvctl on new nodes, its exit codes and its JSON
+//	data_test.go      stores, backups, key files and the directory of `dsvnode dev`
 //	extended_test.go  labels, limits, roles and logins in that data
 //	mounts_test.go    mounts in that data
 //	protected_test.go protected prefixes, end-to-end tokens and their secrets in that data
@@ -18,8 +19,9 @@
 //	issuers_test.go   end-to-end issuers in that data, and logins through them
 //	trails_test.go    what moves, purges and imports leave in that data
 //	accessors_test.go the accessors that the old nodes gave out
-//	level_test.go     all that once the level is raised; backups from both sides of an upgrade
+//	level_test.go     all that once the level is raised; a replay of the old log; backups from both sides of an upgrade
 //	audit_test.go     audit logs
+//	migrate_test.go   the import from release.Legacy
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched
 //
 // If a test here fails, restore what is missing.

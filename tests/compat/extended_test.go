@@ -13,22 +13,6 @@ import (
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
-// extendedCommands are the further commands that compareAnswers runs on an extended site.
-var extendedCommands = []string{
-	"whoami",
-	"secret metadata first:LABELED",
-	"secret history first:LABELED",
-	"secret get first:HIDDEN --version 1",
-	"ns limits first/limited",
-	"role list",
-	"issuer show first",
-	"binding show first/job",
-	"audit list first:PLAIN --operation put",
-	"audit readers first:PLAIN",
-	"audit exposed first-active",
-	"audit verify",
-}
-
 // signingKey signs the JWTs of every sample's issuer. The nodes get its public key, and fetch nothing.
 var signingKey = issuer.NewKey("ES256")
 

@@ -1,18 +1,19 @@
 package compat
 
 import (
-	"errors"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -27,87 +28,86 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	across.content = s.content(t)
 	old.settle(t)
 	across.backups = []string{old.continueBackups(t, 0), old.continueBackups(t, 1)}
-	old.upgradeLog(t)
+	old.expectBackupWarning(t)
+	s.upgradeLog(t, s.lay.OperatorKey(1))
+	old.settle(t)
 	across.backups = append(across.backups, old.backUpWith(t, bin, 2, t.TempDir()))
 
 	expectContent(t, s, across.content, old.samples...)
-	for _, c := range checks {
-		t.Run(c.name, c.run)
-	}
-	if old.release.Short() {
-		return
-	}
+	runChecks(t, checks)
+	t.Run("a new disk replays the old log", func(t *testing.T) {
+		old.replayLog(t)
+		if s.level6 { // The others have copies of the lost audit records.
+			runChecks(t, checks)
+		}
+	})
 	if s.level6 {
 		t.Run("an unfinished rotation goes on", func(t *testing.T) {
-			old.samples[0].finishRotations(t, s, old.bin)
+			next := bin
+			if old.release == release.Latest() { // Only some workers may be upgraded.
+				next = old.bin
+			}
+			old.samples[0].finishRotations(t, s, next)
 		})
 	}
 	if s.level7 {
 		old.samples[1].useLevel7(t, s)
 	}
-	if old.release != release.Latest() {
-		return
-	}
-	t.Run("the old dsvctl ends children by their accessors", old.endChildren)
-	t.Run("the old dsvctl works as a client", func(t *testing.T) {
-		written := writeSample(t, s, old.bin, "fourth")
-		written.check(t, s, s.content(t))
-		compareAnswers(t, s, old.bin, bin)
-		s.mustCtl(t, old.bin, "unseal", old.Layout().CustodianKey(custodians[0]), "--check")
-	})
 	t.Run("an old secret moves with its history", func(t *testing.T) {
 		token := filepath.Join(t.TempDir(), "token") // No token of 0.2 has the verb import.
 		s.mustCtl(t, bin, "token", "create", "--name", "mover", "--prefix", "/", "--out", token,
 			"--verb", "read,list,history,create,update,delete,destroy,import")
 		s.mustCtl(t, bin, "secret", "move", "first:PARTLY", "moved:PARTLY", "--yes", "--token-file", token)
 		c := s.client(t, s.lay.Token(), s.endpoints...)
-		got := readSecret(t, c, "moved", dsv.Name{Key: "PARTLY"}).Values
+		got := readSecret(t, c, "moved", dsv.Name{Key: "PARTLY"}, dsv.Strict).Values
 		if want := old.content.Secrets["first:PARTLY"].Values; !slices.Equal(got, want) {
 			t.Errorf("its versions are %q, want %q", got, want)
 		}
 	})
 	t.Run("extract from backups across the upgrade", across.extract)
 	// The release's own backups are restored in any case, and this set is extracted. So one second cluster is enough.
-	if old.release == release.LatestBelow(format.Newest) || long.Enabled() {
+	if old.release == release.Latest() || long.Enabled() {
 		t.Run("restore backups across the upgrade", func(t *testing.T) { across.restore(t) })
 	}
-	t.Run("the old dsvctl reads after a change, and keeps no backup that it cannot verify", func(t *testing.T) {
-		s.mustCtl(t, bin, "protect", "payments", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
-		old.settle(t)
-		if s.level6 {
-			s.endToEndCtl(t, old.bin, "", "secret", "get", protectedPrefix+":first") // A client reads CONFIGs of any level.
-		}
-		folder := t.TempDir()
-		if old.release.Level == format.Newest {
-			s.mustCtl(t, bin, "backup", "verify", old.backUp(t, 0, folder), "--cluster", s.lay.CustodianCluster())
-			return
-		}
-		_, err := s.ctl(t, old.bin, "", "backup", "n1", "--out", folder, "--cluster", old.Layout().CustodianCluster())
-		if err == nil || !strings.Contains(err.Error(), "too old") {
-			t.Errorf("it says: %v", err)
-		}
-		if left, err := os.ReadDir(folder); err != nil || len(left) > 0 {
-			t.Errorf("it leaves %v: %v", left, err)
-		}
-	})
+	if old.release == release.Latest() {
+		t.Run("the old dsvctl", old.useOldDsvctl)
+	}
 }
 
-// endChildren gives the old dsvctl accessors as the tree's nodes spell them.
-func (old *oldCluster) endChildren(t *testing.T) {
-	s := old.site
-	parent := s.client(t, s.lay.Token(), s.endpoints...)
-	for _, command := range []string{"token revoke", "access logout --accessor"} {
-		child, err := parent.CreateChildToken(t.Context(), time.Hour)
-		must(t, err)
-		s.mustCtl(t, old.bin, append(strings.Fields(command), child.Accessor)...)
-		eventually(t, func() error {
-			if _, err := parent.LookupChild(t.Context(), dsv.TokenRef{Accessor: child.Accessor}); dsv.KindOf(err) != dsv.KindNotFound {
-				return errors.Join(errors.New("the child outlasts "+command), err)
-			}
-			return nil
-		})
+// replayLog gives the last node an empty disk. Nodes send each other no state, so it must read every record that the
+// release has written, and arrive at the state that the others took over from their old stores.
+func (old *oldCluster) replayLog(t *testing.T) {
+	s, last := old.site, old.Nodes()-1
+	want := s.content(t)
+	must(t, old.Node(last).Stop())
+	must(t, os.RemoveAll(old.DataDir(last)))
+	must(t, old.Node(last).Start())
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	must(t, old.WaitReady(ctx, last))
+
+	for _, partition := range old.awaitSync(t)[last].Partitions {
+		if partition.Begin != 0 {
+			t.Fatalf("the log has lost the first records, which this test needs: %+v", partition)
+		}
 	}
-	s.useEndToEndChild(t, old.bin)
+	if diff := want.diff(s.readContent(t, old.Endpoint(last))); diff != "" {
+		t.Errorf("the replay gives other content (-kept +replayed):\n%s", diff)
+	}
+}
+
+// awaitSync waits until the tree's nodes have applied the same records, and returns the status of each.
+func (old *oldCluster) awaitSync(t *testing.T) (statuses []dsv.Status) {
+	t.Helper()
+	var nodes []*client.Client
+	for _, endpoint := range old.Endpoints() {
+		nodes = append(nodes, old.site.client(t, old.Layout().Token(), endpoint))
+	}
+	eventually(t, func() (err error) {
+		statuses, err = cluster.CheckInSync(t.Context(), nodes)
+		return err
+	})
+	return statuses
 }
 
 // continueBackups has the tree's dsvctl add a backup of node i to a copy of its old ones, and returns the new file.
@@ -118,9 +118,8 @@ func (old *oldCluster) continueBackups(t *testing.T, i int) string {
 	return old.backUpWith(t, release.Tree.Bin(t), i, folder)
 }
 
-// upgradeLog activates the tree's level. Status must warn of the backup jobs before, since there is no way back.
-// It must not warn if there is no level to raise.
-func (old *oldCluster) upgradeLog(t *testing.T) {
+// expectBackupWarning checks that status warns of the backup jobs, unless there is no level to raise.
+func (old *oldCluster) expectBackupWarning(t *testing.T) {
 	t.Helper()
 	bin := release.Tree.Bin(t)
 	s := old.site
@@ -132,7 +131,12 @@ func (old *oldCluster) upgradeLog(t *testing.T) {
 		}
 		return err
 	})
-	s.mustCtl(t, bin, "log", "upgrade", "--yes", "--dir", s.lay.Dir, "--with", s.lay.OperatorKey(1))
+}
+
+// upgradeLog activates the tree's level, and waits until each node has it.
+func (s site) upgradeLog(t *testing.T, operatorKey string) {
+	t.Helper()
+	s.mustCtl(t, release.Tree.Bin(t), "log", "upgrade", "--yes", "--dir", s.lay.Dir, "--with", operatorKey)
 	for _, endpoint := range s.endpoints {
 		c := s.client(t, s.lay.Token(), endpoint)
 		eventually(t, func() error {
@@ -143,5 +147,4 @@ func (old *oldCluster) upgradeLog(t *testing.T) {
 			return err
 		})
 	}
-	old.settle(t)
 }

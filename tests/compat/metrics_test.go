@@ -32,6 +32,19 @@ func TestMetricComparisonCanFail(t *testing.T) {
 	}
 }
 
+// watchMetrics scrapes the old nodes. The check is that the tree's nodes have the same metrics, once they have served
+// the same requests.
+func (old *oldCluster) watchMetrics(t *testing.T) check {
+	t.Helper()
+	before := parseMetrics(scrape(t, old.Cluster))
+	if !before["dsv_http_request_duration_seconds_count has the label route"] {
+		t.Fatalf("the old metrics were not understood: %v", before)
+	}
+	return check{"metrics", func(t *testing.T) {
+		report(t, before.without(parseMetrics(scrape(t, old.Cluster))))
+	}}
+}
+
 // scrape returns the metrics pages of all nodes of c, one after the other.
 func scrape(t *testing.T, c *cluster.Cluster) string {
 	t.Helper()

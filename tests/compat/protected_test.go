@@ -87,7 +87,7 @@ func (c *content) readProtected(t *testing.T, s site, gateway *client.Client) {
 	for _, listed := range names.Names {
 		path, err := dsv.ParsePath(protectedPrefix, listed.Key)
 		must(t, err)
-		c.Secrets[path.String()] = readSecret(t, direct, protectedPrefix, listed)
+		c.Secrets[path.String()] = readSecret(t, direct, protectedPrefix, listed, dsv.Strict)
 		if _, err := gateway.Get(t.Context(), path, nil); dsv.CodeOf(err) != dsv.CodeProtected {
 			t.Errorf("an ordinary token asks for %s, and gets: %v", path, err)
 		}

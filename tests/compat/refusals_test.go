@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
@@ -15,7 +14,7 @@ import (
 func TestUpgradeListsWhatItWouldRefuse(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
-	before, tree := release.LatestBelow(int(format.Events.Since())).Bin(t), release.Tree.Bin(t)
+	before, tree := release.Named("0.6").Bin(t), release.Tree.Bin(t)
 	c, s := startCluster(t, cluster.Options{Bin: before})
 	ctl := func(bin, line string) string {
 		t.Helper()

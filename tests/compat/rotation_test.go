@@ -50,9 +50,9 @@ func (written sample) checkRotations(t *testing.T, s site, all content) {
 	s.expectPass(t, release.Tree.Bin(t), []string{file, "--dry-run"}, rotate.Current, rotate.Unfinished)
 }
 
-// finishRotations has the tree's dsvctl publish the password that the old one has recorded. Then the old one goes on
-// from the new records, as when only some workers are upgraded. The sample fails checkRotations afterwards.
-func (written sample) finishRotations(t *testing.T, s site, oldBin string) {
+// finishRotations has the tree's dsvctl publish the password that the old one has recorded. Then the dsvctl in
+// next goes on from the new records. The sample fails checkRotations afterwards.
+func (written sample) finishRotations(t *testing.T, s site, next string) {
 	t.Helper()
 	bin := release.Tree.Bin(t)
 	dir := t.TempDir() // Other clusters have the same records, and need the target as it is.
@@ -67,9 +67,9 @@ func (written sample) finishRotations(t *testing.T, s site, oldBin string) {
 	if got := s.mustCtl(t, bin, "secret", "get", written.namespace+":HALF"); got != offered.To.Password {
 		t.Errorf("%q is published, and the old dsvctl had offered %s", got, text)
 	}
-	s.expectPass(t, oldBin, []string{file, "--now"}, rotate.Rotated, rotate.Rotated)
+	s.expectPass(t, next, []string{file, "--now"}, rotate.Rotated, rotate.Rotated)
 	if got := s.mustCtl(t, bin, "secret", "list", "-n", "rotation/"+written.namespace, "--show-labels"); !strings.Contains(got, attachment.Label) {
-		t.Errorf("the record of the old dsvctl is not attached:\n%s", got)
+		t.Errorf("the record is not attached:\n%s", got)
 	}
 }
 

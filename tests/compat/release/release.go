@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
-// Supported lists the releases whose programs must keep working and whose data must keep opening, oldest first.
+// Supported lists the releases whose data must keep opening, oldest first. Programs for the last must keep working.
 // Add an entry for each new release. Never change or remove one.
 var Supported = []*Release{
 	{Name: "0.2", Level: 3, commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
@@ -42,18 +42,12 @@ func Latest() *Release {
 	return Supported[len(Supported)-1]
 }
 
-// LatestBelow returns the newest of the supported releases from which an upgrade to a level raises the level.
-func LatestBelow(level int) *Release {
-	below := slices.DeleteFunc(slices.Clone(Supported), func(r *Release) bool { return r.Level >= level })
-	return below[len(below)-1]
-}
-
 // Named returns the supported release with a number, for a test of something that later ones do differently.
 func Named(name string) *Release {
 	return Supported[slices.IndexFunc(Supported, func(r *Release) bool { return r.Name == name })]
 }
 
-// Legacy is the release before the supported ones. Most of its names still work, and its data does not open.
+// Legacy is the release before the supported ones. Its data does not open, and is imported instead.
 var Legacy = &Release{Name: "0.1", commit: "4b0478bd6ea563a26e9bf3716a0fbd3771f42a9a"}
 
 // Tree is the working tree.
@@ -92,12 +86,6 @@ func (r *Release) HasLevel7() bool {
 // HasLevel8 reports whether a supported release has mounts with plain values.
 func (r *Release) HasLevel8() bool {
 	return r.Level >= 8
-}
-
-// Short reports whether the tests of a supported release take their short form. Those before 0.3 do, unless the long
-// forms are to run.
-func (r *Release) Short() bool {
-	return !r.Extended() && !long.Enabled()
 }
 
 // Require skips the test unless DSV_TEST_COMPAT is 1. With that setting, a missing history fails the test.
