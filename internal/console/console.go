@@ -1,7 +1,7 @@
 // Package console has the pages of the web console, and the headers that confine them.
 //
-// The pages in static/ are plain ES modules, served as they are written. They use only the public API. A node serves
-// them through package api/ui, and dsvctl through package console/relay.
+// The pages in static/ are plain ES modules, served as they are written. They use only the public API and
+// [Parse]. A node serves them through package api/ui, and dsvctl through package ctl/relay.
 //
 // There is no build step and no framework, so go install builds all of DSV and no npm package runs beside a secret. A
 // login provider's endpoints are configured and not discovered, because the Content-Security-Policy must name them

@@ -1,6 +1,5 @@
 // Package parse reads numbers, durations, times and label selectors as people and common tools write them. Flags,
-// files and HTTP parameters all use it. The console has the same rules in lib/time.js and lib/selector.js, and both sides run
-// testdata/cases.json.
+// files, HTTP parameters and the console all use it.
 //
 // An error says what to write, and never repeats the text, which may be a misplaced secret.
 package parse

@@ -78,6 +78,7 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 		body, err := json.Marshal(map[string]any{"environments": append([]Environment{}, environments...)})
 		return response{status: http.StatusOK, body: body}, err
 	}
+	routes["POST "+console.ParsePath+"{name}"] = parse
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
 	}
@@ -159,6 +160,12 @@ func proxy(c *client.Client, r *http.Request, body []byte) (got response, err er
 		Position:       &got.offset,
 	})
 	return got, err
+}
+
+// parse answers without the cluster, since the text may have values that no node may see.
+func parse(_ *client.Client, r *http.Request, body []byte) (response, error) {
+	answer, err := console.Parse(r.PathValue("name"), body)
+	return response{status: http.StatusOK, body: answer}, err
 }
 
 func bearer(r *http.Request) string {

@@ -1,48 +1,17 @@
 package secretfile
 
 import (
-	"bytes"
 	"cmp"
 	"path"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
-
-// encryptionOf returns the format of the ciphertext in a value or a file, or nil if there is none. name is that of
-// the secret, or "". Comments do not count.
-func encryptionOf(name string, b []byte) *encryption {
-	b = textfile.Decode(b)
-	for _, e := range encryptions {
-		if e.isFile(b) || e.hasValueIn(name, b) {
-			return e
-		}
-	}
-	return nil
-}
-
-func (e *encryption) isFile(text []byte) bool {
-	return e.file != nil && bytes.Contains(text, []byte(e.mark)) && e.file().Match(text)
-}
-
-func (e *encryption) hasValueIn(name string, text []byte) bool {
-	mark := []byte(e.mark)
-	if e.value == nil || !bytes.Contains(text, mark) || e.name != nil && !e.name().MatchString(name) {
-		return false
-	}
-	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
-		line = bytes.TrimSpace(line)
-		if !bytes.HasPrefix(line, []byte("#")) && bytes.Contains(line, mark) && e.value().Match(line) {
-			return true
-		}
-	}
-	return false
-}
 
 // Guard keeps another tool's ciphertext, or a reference into another vault, from being stored as if it were the secret.
 type Guard struct {
@@ -67,45 +36,12 @@ func (g Guard) Names(name string) bool {
 // AllowAdvice ends a fault that [Guard.Allows] lifts.
 const AllowAdvice = "If it is meant as it is, name it with --allow"
 
-// CheckFile refuses a file of names and values that is encrypted as a whole. A sops file counts as such, whichever
-// values are chosen: its metadata would be taken for secrets, and a change in place would break its checksum.
+// CheckFile refuses a file of names and values that is encrypted as a whole.
 func (g Guard) CheckFile(name string, text []byte) error {
-	text = textfile.Decode(text)
-	if !g.Allow && sops.hasValueIn("", text) {
-		return sops.refusal(name)
+	if g.Allow {
+		return foreign.CheckWhole(name, text)
 	}
-	for _, e := range encryptions {
-		if e.isFile(text) || e.beginsAsValue(text) {
-			return e.refusal(name)
-		}
-	}
-	return nil
-}
-
-// beginsAsValue reports whether a file has ciphertext where its first name should be.
-func (e *encryption) beginsAsValue(text []byte) bool {
-	head := bytes.TrimSpace(text[:min(len(text), maxPath)])
-	if e.value == nil || e.name != nil || !bytes.Contains(head, []byte(e.mark)) {
-		return false
-	}
-	found := e.value().FindIndex(head)
-	return found != nil && found[0] == 0
-}
-
-// ExplainUnreadable returns the error for a file of names and values that could not be parsed:
-// that it is encrypted, if it is, and else parseErr.
-func ExplainUnreadable(name string, text []byte, parseErr error) error {
-	if e := encryptionOf("", text); e != nil {
-		return e.refusal(name)
-	}
-	if !utf8.Valid(text) && slices.Contains(pgpSessionKeyTags, text[0]) {
-		return binaryPGP.refusal(name)
-	}
-	return parseErr
-}
-
-func (e *encryption) refusal(name string) error {
-	return dsv.Invalid("", name+" is encrypted by "+e.tool+", so nothing was stored. Decrypt it first: "+e.decrypt)
+	return foreign.CheckFile(name, text)
 }
 
 // Fault returns why a value of a file must not be stored, or "" if it may be.
@@ -118,21 +54,18 @@ func (g Guard) Fault(name string, value []byte) string {
 
 // notTheSecret says why a value, or a field of it, stands for a secret and is not the secret itself. Otherwise it returns "".
 func notTheSecret(name string, value []byte) string {
-	describe := func(e *encryption) string {
-		return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + ")"
-	}
-	if e := encryptionOf(name, value); e != nil {
-		return describe(e)
+	if e := foreign.EncryptionOf(name, value); e != nil {
+		return e.Describe()
 	}
 	for _, part := range match.Parts(dsv.SecretOf(textfile.Decode(value))) {
 		var subject string
 		if part.Field != "" {
 			subject = "has a field that "
-			if e := encryptionOf("", part.Text.Reveal()); e != nil {
-				return subject + describe(e)
+			if e := foreign.EncryptionOf("", part.Text.Reveal()); e != nil {
+				return subject + e.Describe()
 			}
 		}
-		if vault := vaultOf(part.Text.Reveal()); vault != "" {
+		if vault := foreign.VaultOf(part.Text.Reveal()); vault != "" {
 			return subject + "is only a reference into " + vault + ", which DSV does not follow. Get the secret from there"
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // EnvOptions are the flags of the commands that read a .env file. Each command adds those that it takes.
@@ -60,7 +60,7 @@ func (o *EnvOptions) ReadEnvToStore(ctx context.Context, a *cmdutil.App, name st
 			return nil, err
 		}
 		if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
-			return nil, secretfile.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
+			return nil, foreign.ExplainUnreadable(output.InputName(name), text.Reveal(), dotenv.Refusal(name, faults))
 		}
 		return resolve.Parse(name, text.Reveal(), o.LookupFor(a, name))
 	})

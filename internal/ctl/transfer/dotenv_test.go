@@ -13,12 +13,10 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
 )
 
-// dotenvCase is a case of testdata/dotenv.json, which tests/interop/ui/parsers.mjs runs against the console's parser.
-// A case with both values and a refused line is one that only dsvctl takes. "hush" stands for a secret.
+// dotenvCase is a case of testdata/dotenv.json. "hush" stands for a secret.
 type dotenvCase struct {
-	File        string
-	Values      map[string]string // nil if dsvctl refuses the file
-	RefusedLine int               // where the console refuses it; 0 if it does not
+	File   string
+	Values map[string]string // nil if the file is refused
 }
 
 // importDotenv reads a text as dsvctl secret import --allow-empty reads a .env file.
@@ -36,7 +34,7 @@ func importDotenv(text string, notes io.Writer) (map[string]string, error) {
 	return values, err
 }
 
-func TestDotenvCasesOfTheConsole(t *testing.T) {
+func TestDotenvCases(t *testing.T) {
 	text, err := os.ReadFile("testdata/dotenv.json")
 	if err != nil {
 		t.Fatal(err)
@@ -49,8 +47,6 @@ func TestDotenvCasesOfTheConsole(t *testing.T) {
 		var said strings.Builder
 		got, err := importDotenv(c.File, &said)
 		switch {
-		case c.Values == nil && c.RefusedLine == 0:
-			t.Errorf("%q has neither values nor a refused line", c.File)
 		case (err != nil) != (c.Values == nil), !maps.Equal(got, c.Values):
 			t.Errorf("%q gives %q, %v; want %q", c.File, got, err, c.Values)
 		case err != nil:

@@ -77,7 +77,6 @@ func TestAzuresExpiryBecomesADueDate(t *testing.T) {
 	}
 }
 
-// tests/interop/ui/parsers.mjs runs the same cases against the console.
 func TestAReferenceIntoAnotherVaultIsRefused(t *testing.T) {
 	text, err := os.ReadFile("testdata/pointers.json")
 	if err != nil {

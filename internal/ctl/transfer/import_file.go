@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // Formats are the values of --format. Those that begin with env: name the program that reads a .env file.
@@ -53,7 +54,7 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	}
 	content, err := secretfile.Read(text, format)
 	if err != nil {
-		return secretfile.ExplainUnreadable(output.InputName(name), text, dsv.Invalid("", fmt.Sprintf("%s, read as %s: %v", output.InputName(name), format, err)))
+		return foreign.ExplainUnreadable(output.InputName(name), text, dsv.Invalid("", fmt.Sprintf("%s, read as %s: %v", output.InputName(name), format, err)))
 	}
 	for _, note := range content.Notes {
 		in.Note("note: %s", note)
@@ -127,7 +128,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	}
 	file, faults := dotenv.Parse(text)
 	if len(faults) > 0 {
-		if encrypted := secretfile.ExplainUnreadable(output.InputName(name), text, nil); encrypted != nil {
+		if encrypted := foreign.ExplainUnreadable(output.InputName(name), text, nil); encrypted != nil {
 			return encrypted
 		}
 		in.Note(advice)

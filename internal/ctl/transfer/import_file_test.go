@@ -34,7 +34,6 @@ func importAs(format, name, text string) (got, said string) {
 	return strings.Join(values, " "), notes.String()
 }
 
-// tests/interop/ui/parsers.mjs runs the same cases against the console.
 func TestCiphertextIsNeverTakenInSilence(t *testing.T) {
 	text, err := os.ReadFile("testdata/ciphertext.json")
 	if err != nil {

@@ -17,6 +17,9 @@ type Marked struct {
 	Requoted     []string              // names whose value will be rendered with other quotes than the file had
 }
 
+// EmptyDetail is the detail of an assignment in Marked.Skipped that has no value.
+const EmptyDetail = "is empty"
+
 // Mark turns NAME=value into NAME=enc(NAME) for every assignment that pick selects (nil selects all), and
 // returns the values. This is what `dsvctl env encrypt` does with a file of plain values. To continue, parse
 // Marked.Text and call Template.
@@ -40,7 +43,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 		var why string
 		switch _, noKey := dsv.ParseKey(it.name); {
 		case len(read.value) == 0:
-			why = "is empty"
+			why = EmptyDetail
 		case noKey != nil:
 			why = "cannot be the name of a secret: write enc(OTHER_NAME) in place of its value, and give that with --value OTHER_NAME=@FILE"
 		case pick == nil && len(f.variables(it)) > 0: // Once stored, it would no longer follow those variables.

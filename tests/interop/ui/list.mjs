@@ -233,6 +233,7 @@ test("pasted .env lines become rows, and replace no secret unasked", async (t) =
   await paste(Array.from({ length: 257 }, (_, i) => `KEY_${i}=v\n`).join(""));
   await see(page, "up to 256 changes");
   await paste("NEW='a$b'\r\nOLD=pasted\r\n");
+  await see(page, "2 unsaved changes");
   await click(page, "Review and save");
   await click(row(page, "exists already"), "Keep my change");
   await settled(page);

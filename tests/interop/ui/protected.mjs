@@ -15,6 +15,12 @@ test("a protected prefix says why it shows nothing, and takes no value", async (
   await visit(page, "secret?namespace=treasury/keys&key=SIGNING");
   await see(page, "dsvctl secret list -n treasury/keys");
 
+  await visit(page, "import?namespace=treasury/keys");
+  page.on("request", (request) => assert.doesNotMatch(request.url(), /parse/));
+  await type(page, "Content", "K=v");
+  await click(page, "Preview");
+  await see(page, "is protected");
+
   const refusal = await page.evaluate(async () => {
     const { write } = await import(new URL("lib/secrets.js", document.querySelector("script").src));
     return write("treasury/keys", [{ op: "put", key: "K", value: "v" }]).catch((error) => error.message);
@@ -44,6 +50,11 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
     .click();
   await see(page, "unseen by nodes");
   await inspect(page, "end-to-end");
+  await visit(page, "import?namespace=mint");
+  await type(page, "Content", "PASTED=unseen");
+  await click(page, "Preview");
+  await click(page, "Store 1 change");
+  await see(page, "Stored 1 change");
   for (const route of ["audit", "access", "cluster"]) {
     await visit(page, route);
     await see(page, "This is not available in end-to-end mode");

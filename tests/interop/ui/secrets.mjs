@@ -96,6 +96,9 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   await put("shop/staging", { SMTP_HOST: "mail", API_KEY: "old" });
   await put("shop/prod", { SMTP_HOST: "mail", API_KEY: "live-key" });
   const page = await signedIn(t, "import?namespace=shop/staging");
+  await type(page, "Content", "A=1\nB=a#b");
+  await click(page, "Preview");
+  await see(page, "Line 2: B");
   await type(page, "Content", "DB=op://shop/db/password");
   await click(page, "Preview");
   await see(page, "DB is only a reference into another vault");

@@ -42,7 +42,7 @@ export async function request(path, options = {}) {
   const { body, method = body ? "POST" : "GET", query = {}, token = credentials.token, signal } = options;
   const headers = new Headers({ Accept: "application/json" });
   if (token) headers.set("Authorization", "Bearer " + token);
-  if (body) headers.set("Content-Type", "application/json");
+  if (body && !(body instanceof Blob)) headers.set("Content-Type", "application/json");
   if (options.idempotencyKey) headers.set("Idempotency-Key", options.idempotencyKey);
   if (path.startsWith("/v1/ns/-/")) headers.set("X-DSV-Namespace", "-"); // In a path, "-" stands for this header.
   const timeout = AbortSignal.timeout(options.timeoutMs ?? 60_000);
@@ -52,7 +52,7 @@ export async function request(path, options = {}) {
     response = await fetch(path + queryString(query), {
       method,
       headers,
-      body: JSON.stringify(body),
+      body: body instanceof Blob ? body : JSON.stringify(body),
       cache: "no-store",
       redirect: "error",
       signal: signal ? AbortSignal.any([signal, timeout]) : timeout,

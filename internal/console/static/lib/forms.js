@@ -2,9 +2,9 @@
 
 /** @import {Attributes, Content} from "./dom.js" */
 import { div, fill, h } from "./dom.js";
+import { parseTime } from "./parse.js";
 import { listNamespaces } from "./secrets.js";
 import { dateTime, showName } from "./text.js";
-import { parseTime } from "./time.js";
 import { button, failure, whileBusy } from "./widgets.js";
 
 // A browser would otherwise save what is typed, or send it to a spelling service.
@@ -41,23 +41,18 @@ export function timeField(label, side, initial = "") {
   let known = isTime ? { text: dateTime(initial), time: initial } : { text: "", time: "" };
   const placeholder = side === "past" ? "2h, yesterday, 2026-12-15" : "90d, friday, 2030-12-15 14:30";
   const text = input({ value: isTime ? known.text : initial, placeholder });
-  function read() {
-    if (!text.value.trim()) return "";
-    if (text.value === known.text) return known.time;
-    try {
-      const time = parseTime(text.value, side).toISOString();
+  async function read() {
+    const typed = text.value;
+    if (!typed.trim()) return "";
+    if (typed === known.text) return known.time;
+    const time = await parseTime(label, typed, side);
+    if (text.value === typed) {
       known = { text: dateTime(time), time };
-    } catch (error) {
-      throw new Error(`"${label}" ${error instanceof Error && error.message}`);
+      text.value = known.text;
     }
-    text.value = known.text;
-    return known.time;
+    return time;
   }
-  function settle() {
-    try {
-      read();
-    } catch {} // The form shows the error when it is sent.
-  }
+  const settle = () => read().catch(() => {}); // The form shows the error when it is sent.
   text.onchange = settle;
   const picker = input({ type: "datetime-local", tabindex: -1, "aria-hidden": "true" });
   picker.onchange = () => {

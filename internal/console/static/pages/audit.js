@@ -44,15 +44,15 @@ function filters(query) {
   const outcome = input({ value: query.outcome, placeholder: "ok, failed, denied…" });
   const since = timeField("Since", "past", query.since);
   const until = timeField("Until", "past", query.until);
-  const apply = () =>
+  const apply = async () =>
     go("audit", {
       namespace: spellNamespace(namespace.value),
       key: spellKey(key.value),
       caller: readCaller(caller.value),
       operation: operation.value,
       outcome: outcome.value.trim(),
-      since: since.read(),
-      until: until.read(),
+      since: await since.read(),
+      until: await until.read(),
     });
   return form(
     apply,

@@ -186,13 +186,13 @@ function contentInputs(secret) {
   const due = timeField("Due (optional)", "future", secret.due);
 
   /** A due date that was not touched belongs to the old value. @param {boolean} sameValue */
-  function readDue(sameValue) {
-    const time = due.read() || undefined;
+  async function readDue(sameValue) {
+    const time = (await due.read()) || undefined;
     return time === secret.due && !sameValue ? undefined : time;
   }
 
-  function readExpiry() {
-    const time = expires.read() || undefined;
+  async function readExpiry() {
+    const time = (await expires.read()) || undefined;
     if (time && daysUntil(time) <= 0) throw new Error("The expiry is in the past.");
     return time;
   }
@@ -208,7 +208,7 @@ function contentInputs(secret) {
       pairs.push({ name: "note", text: noteBox.value });
     }
     const metadata = labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
-    const dated = { expires: readExpiry(), due: readDue(entered.value === secret.value) };
+    const dated = { expires: await readExpiry(), due: await readDue(entered.value === secret.value) };
     return { value: entered.value, json: entered.json || undefined, ...dated, metadata };
   }
   return {

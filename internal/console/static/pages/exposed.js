@@ -39,7 +39,7 @@ export function exposedPage({ query, signal }) {
   const since = timeField("Since (optional)", "past", query.since);
   const result = div("stack", query.caller && deferred(() => exposure(readCaller(query.caller), query.since, signal)));
   const ask = async () => {
-    const asked = { caller: readCaller(caller.value), since: since.read() };
+    const asked = { caller: readCaller(caller.value), since: await since.read() };
     const answer = await readsOf(asked.caller, asked.since, signal);
     // Text that names no caller may be a leaked value, which must stay out of the browser's history.
     if (showsCaller(answer.reads ?? [], asked.caller)) go("exposed", asked);

@@ -50,8 +50,8 @@ export function historyPage({ query: { namespace = "" }, signal }) {
 /** @param {string} namespace @param {AbortSignal} signal */
 function askForTime(namespace, signal) {
   const time = timeField("As it was at", "past");
-  function next() {
-    const at = time.read();
+  async function next() {
+    const at = await time.read();
     if (!at) throw new Error("Enter a time, such as 2h or yesterday.");
     return openRollback(namespace, at, dateTime(at), signal);
   }

@@ -1,16 +1,15 @@
 // Stores a pasted .env file in one transaction, after a preview.
 
-/** @import {Operation, Visit} from "../lib/types.js" */
+/** @import {Name, Operation, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
 /** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
 import { div, fill, h } from "../lib/dom.js";
-import { parseDotenv } from "../lib/dotenv.js";
 import { rotationNote } from "../lib/effects.js";
 import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
-import { pointerWarning } from "../lib/pointers.js";
+import { parseDotenv } from "../lib/parse.js";
 import { go } from "../lib/routes.js";
-import { Conflict, MAX_BATCH, liveSecrets, readMany, write } from "../lib/secrets.js";
+import { Conflict, liveSecrets, readMany, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { encodeValue, plural, spellNamespace } from "../lib/text.js";
 import { badge, card, emptyState, heading, muted, table, toast } from "../lib/widgets.js";
@@ -35,9 +34,10 @@ export function importPage({ query, signal }) {
   async function preview() {
     const editsBefore = edits;
     const namespace = spellNamespace(target.value);
-    const values = parseDotenv(file.value);
-    const steps = await plan(namespace, values, signal);
-    const warning = pointerWarning(values);
+    // The list comes first, since it fails if the namespace has been protected since the sign-in.
+    const live = await liveSecrets(namespace, signal);
+    const { values, warning } = await parseDotenv(namespace, file.value, signal);
+    const steps = await plan(namespace, values, live, signal);
     if (edits === editsBefore) fill(result, warning && div("notice warn", warning), confirmation(namespace, steps));
   }
 
@@ -55,14 +55,12 @@ export function importPage({ query, signal }) {
   ];
 }
 
-/** @param {string} namespace @param {Map<string, string>} values @param {AbortSignal} signal @returns {Promise<Step[]>} */
-async function plan(namespace, values, signal) {
+/**
+ * @param {string} namespace @param {Map<string, string>} values @param {Map<string, Name>} live
+ * @param {AbortSignal} signal @returns {Promise<Step[]>}
+ */
+async function plan(namespace, values, live, signal) {
   if (values.size === 0) throw new Error("The file has no variables.");
-  if (values.size > MAX_BATCH)
-    throw new Error(
-      `One transaction stores up to ${MAX_BATCH} variables. Split the file, or use dsvctl secret import.`,
-    );
-  const live = await liveSecrets(namespace, signal);
   const comparable = [...values.keys()].filter(
     (key) => values.get(key) && live.has(key) && may("read", namespace, key),
   );

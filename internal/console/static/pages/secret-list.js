@@ -3,11 +3,9 @@
 /** @import {Content} from "../lib/dom.js" */
 /** @import {Name} from "../lib/types.js" */
 import { div, fill, h, refill } from "../lib/dom.js";
-import { parseDotenv } from "../lib/dotenv.js";
-import { pointerWarning } from "../lib/pointers.js";
 import { input } from "../lib/forms.js";
-import { MAX_BATCH, readMany } from "../lib/secrets.js";
-import { selects } from "../lib/selector.js";
+import { parseDotenv, selectByLabels } from "../lib/parse.js";
+import { readMany } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { contains, plural, showName } from "../lib/text.js";
 import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
@@ -19,13 +17,12 @@ import { COLUMNS, newRowCells, secretRow } from "./secret-row.js";
 import { rowSelection } from "./selection.js";
 import { undeletable, undelete } from "./undelete.js";
 
-/** @param {Name} name @param {string} wanted */
-export function matches({ key, labels = {} }, wanted) {
+/** Reports whether a secret's key or one of its labels contains a text. @param {Name} name @param {string} wanted */
+export function mentions({ key, labels = {} }, wanted) {
   return (
     !wanted ||
     contains(showName(key), wanted) ||
-    Object.entries(labels).some((label) => contains(label.join("="), wanted)) ||
-    selects(wanted.trim(), labels)
+    Object.entries(labels).some((label) => contains(label.join("="), wanted))
   );
 }
 
@@ -55,13 +52,16 @@ export function secretList(namespace, source, ifEmpty, signal) {
   let names = [];
   let complete = false;
   let outdated = false;
+  /** What the filter has found as a selector. */
+  let selected = new Set();
+  let selecting = new AbortController();
   /** @type {Map<Name, ReturnType<typeof secretRow>>} */
   const rows = new Map();
   const filter = input({
     type: "search",
     placeholder: "Filter by key or label",
     "aria-label": "Filter",
-    oninput: show,
+    oninput: applyFilter,
   });
   const deleted = input({ type: "checkbox", onchange: show });
   const total = h("span", { class: "muted", role: "status" }, "Loading…");
@@ -96,8 +96,25 @@ export function secretList(namespace, source, ifEmpty, signal) {
     return [div("keyed", namespace && selection.checkbox(item), about), ...others];
   }
 
+  /** Shows at once what contains the filter's text, and adds what it finds as a selector when the server has said so. */
+  function applyFilter() {
+    selecting.abort();
+    selecting = new AbortController();
+    const wanted = AbortSignal.any([signal, selecting.signal]);
+    selected = new Set();
+    show();
+    selectByLabels(filter.value, names, wanted).then(
+      (found) => {
+        if (wanted.aborted || found.length === 0) return;
+        selected = new Set(found);
+        show();
+      },
+      (error) => wanted.aborted || toast(messageOf(error), "bad"),
+    );
+  }
+
   function show() {
-    const found = names.filter((name) => matches(name, filter.value));
+    const found = names.filter((name) => selected.has(name) || mentions(name, filter.value));
     const shown = found.filter((name) => deleted.checked || !name.deleted || name.expires);
     const hidden = found.length - shown.length;
     refill(total, [plural(shown.length, "secret"), hidden > 0 && `, ${hidden} deleted`, !complete && " so far…"]);
@@ -118,20 +135,17 @@ export function secretList(namespace, source, ifEmpty, signal) {
   }
 
   /** Lines of KEY=value that are pasted as a key become rows, so no value ends up in a name. @param {ClipboardEvent} event */
-  function paste(event) {
+  async function paste(event) {
     const draft = draftOf(namespace);
     const target = [...draft].find((change) => change.keyInput === event.target);
     const text = event.clipboardData?.getData("text") ?? "";
     if (!target || !text.includes("=")) return;
     event.preventDefault();
     try {
-      const values = parseDotenv(text);
-      if (values.size > MAX_BATCH)
-        throw new Error(`One save takes up to ${MAX_BATCH} changes. Use dsvctl secret import.`);
+      const { values, warning } = await parseDotenv(namespace, text, signal);
       for (const [key, value] of values) draft.add(Change.filled(namespace, key, value));
       if (!target.touched) draft.delete(target);
       show();
-      const warning = pointerWarning(values);
       if (warning) toast(warning, "bad");
     } catch (error) {
       toast(messageOf(error), "bad");
@@ -191,7 +205,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
     outdated = true; // A reload that is under way may have missed this write, and starts again.
     fill(problem);
     await whileBusy(body, reloadNames, (error) => fill(problem, failure(error)));
-    show();
+    applyFilter();
   }
 
   async function load() {
@@ -199,7 +213,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
     show();
     for await (const page of source()) {
       loaded.push(...page);
-      if (page.length > 0) show();
+      if (page.length > 0) applyFilter();
     }
     complete = true;
     if (names.length > 0 || draftOf(namespace).size > 0) show();

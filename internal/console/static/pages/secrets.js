@@ -3,6 +3,7 @@
 /** @import {Visit} from "../lib/types.js" */
 import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
+import { selectByLabels } from "../lib/parse.js";
 import { go } from "../lib/routes.js";
 import { limitsOf, listNamespaces, listWithChanges } from "../lib/secrets.js";
 import { isProtected, may, session } from "../lib/session.js";
@@ -22,7 +23,7 @@ import {
 } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
 import { protectedNotice } from "./protected.js";
-import { matches, secretList } from "./secret-list.js";
+import { mentions, secretList } from "./secret-list.js";
 import { namespaceTree } from "./tree.js";
 
 /** @param {Visit} visit */
@@ -83,7 +84,10 @@ function foldWhenNarrow(side) {
 async function* searchAll(namespaces, wanted, signal) {
   for (const namespace of await namespaces) {
     for await (const names of listWithChanges(namespace, signal)) {
-      yield contains(showName(namespace), wanted) ? names : names.filter((name) => matches(name, wanted));
+      const selected = new Set(
+        contains(showName(namespace), wanted) ? names : await selectByLabels(wanted, names, signal),
+      );
+      yield names.filter((name) => selected.has(name) || mentions(name, wanted));
     }
   }
 }

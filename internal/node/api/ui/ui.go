@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/console"
 	"github.com/dsvault/dsv/internal/node/api"
+	v1 "github.com/dsvault/dsv/internal/node/api/v1"
 )
 
 var errNoFile = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such page: the console is at "+console.Path)
@@ -47,4 +48,26 @@ func (p Protocol) sendFile(c *api.Call) error {
 		return errNoFile
 	}
 	return c.Send(http.StatusOK, h.Get("Content-Type"), body)
+}
+
+// Parsers is the protocol of [console.ParsePath]. It has the tokens and errors of the native one.
+type Parsers struct{ v1.Protocol }
+
+// Routes returns the one route, which takes any valid token.
+func (Parsers) Routes() []api.Route {
+	return []api.Route{{Method: http.MethodPost, Pattern: console.ParsePath + "{name}", Guard: api.Authenticated, Handle: parse}}
+}
+
+func parse(c *api.Call) error {
+	body, err := c.ReadBody(console.MaxParseBody, "the text")
+	if err != nil {
+		return err
+	}
+	defer body.Wipe()
+	answer, err := console.Parse(c.Param("name"), body.Reveal())
+	if err != nil {
+		return err
+	}
+	defer clear(answer)
+	return c.Send(http.StatusOK, "application/json", answer)
 }

@@ -1,4 +1,4 @@
-package secretfile
+package foreign
 
 import (
 	"regexp"
@@ -7,8 +7,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// pointers are the references that a platform replaces by a secret of another vault before a program sees them. The
-// console has the same list in lib/pointers.js, and both are tested with transfer/testdata/pointers.json.
+// pointers are the references that a platform replaces by a secret of another vault before a program sees them.
 var pointers = []struct {
 	vault string
 	value func() *regexp.Regexp
@@ -49,8 +48,8 @@ func anyOf(forms ...string) func() *regexp.Regexp {
 	return lazy.Regexp(`^(?i:` + strings.Join(forms, "|") + `)$`)
 }
 
-// vaultOf returns the vault that a text refers to, or "".
-func vaultOf(text []byte) string {
+// VaultOf returns the vault that a text refers to, or "".
+func VaultOf(text []byte) string {
 	for _, p := range pointers {
 		if len(text) <= maxPointer && p.value().Match(text) {
 			return p.vault

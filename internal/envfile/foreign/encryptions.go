@@ -1,4 +1,4 @@
-package secretfile
+package foreign
 
 import (
 	"regexp"
@@ -6,9 +6,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// encryption is a format in which another tool keeps secrets. The console has the same list in lib/dotenv.js, and
-// both are tested with transfer/testdata/ciphertext.json.
-type encryption struct {
+// Encryption is a format in which another tool keeps secrets.
+type Encryption struct {
 	tool    string
 	decrypt string // how to get the plaintext
 
@@ -30,12 +29,12 @@ const b64 = `[A-Za-z0-9+/]`
 
 // sops encrypts a checksum into every file, so its pattern also finds files with few or no encrypted values.
 // What it prints as .env has escapes of its own, so the advice is JSON.
-var sops = &encryption{
+var sops = &Encryption{
 	tool: "sops", decrypt: "sops -d --output-type json FILE | dsvctl secret import -",
 	mark: "ENC[", value: lazy.Regexp(`ENC\[\s*AES256_GCM\W+data\s*:`),
 }
 
-var encryptions = []*encryption{
+var encryptions = []*Encryption{
 	sops,
 	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE", mark: "encrypted:", value: valuePattern(`encrypted:` + b64 + `{40}`)},
 	{tool: "dotenv-vault", decrypt: "dotenv-vault decrypt KEY", name: lazy.Regexp(`^DOTENV_VAULT_\w+$`), value: lazy.Regexp(`^` + b64 + `{38}`)},
@@ -77,7 +76,7 @@ var encryptions = []*encryption{
 }
 
 // binaryPGP has no magic number, so it is assumed only for a file that should have been text.
-var binaryPGP = &encryption{tool: "PGP", decrypt: "gpg -d FILE"}
+var binaryPGP = &Encryption{tool: "PGP", decrypt: "gpg -d FILE"}
 
 // pgpSessionKeyTags are the first bytes of the packets with which an encrypted message begins (RFC 9580, 4.2).
 var pgpSessionKeyTags = []byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}

@@ -1,0 +1,62 @@
+// Has the program that serves the pages parse a text, so that it means what it means to dsvctl.
+
+/** @import {Name} from "./types.js" */
+import { hasStatus, request } from "./api.js";
+import { isProtected } from "./session.js";
+import { decodeValue, showName } from "./text.js";
+
+/** How many characters of labels one request takes. Even at three bytes each, they fit the server's 1 MiB. */
+const MAX_LABELS = 200_000;
+
+/**
+ * Returns the time that a text stands for, as RFC 3339.
+ * @param {string} label names the input in an error @param {string} text
+ * @param {"past" | "future"} side where the text leaves that open, as 48h or friday do @returns {Promise<string>}
+ */
+export async function parseTime(label, text, side) {
+  const body = { text, future: side === "future", zone: Intl.DateTimeFormat().resolvedOptions().timeZone };
+  try {
+    const { time } = await request("/ui/parse/time", { body });
+    return new Date(time).toISOString();
+  } catch (error) {
+    throw hasStatus(error, 400) ? new Error(`"${label}" ${error.message.replace(/^Must/, "must")}.`) : error;
+  }
+}
+
+/** Returns the secrets whose labels a selector finds. @param {string} text @param {Name[]} names @param {AbortSignal} signal */
+export async function selectByLabels(text, names, signal) {
+  if (!/[=!<>,("]/.test(text)) return []; // A plain word finds only labels that contain it.
+  const byLabels = Map.groupBy(names, (name) => JSON.stringify(name.labels ?? {}));
+  const left = [...byLabels.keys()];
+  /** @type {Name[]} */
+  let selected = [];
+  while (left.length > 0) {
+    let size = 0;
+    const firstBeyond = left.findIndex((labels) => (size += labels.length) > MAX_LABELS);
+    const batch = left.splice(0, firstBeyond < 0 ? left.length : Math.max(firstBeyond, 1));
+    const body = { text: text.trim(), labels: batch.map((labels) => JSON.parse(labels)) };
+    const { matches } = await request("/ui/parse/selector", { body, signal });
+    selected = selected.concat(batch.flatMap((labels, i) => (matches[i] && byLabels.get(labels)) || []));
+  }
+  return selected;
+}
+
+/**
+ * Returns the values of a .env file by name, and a warning that may be empty.
+ * @param {string} namespace is where the values are to go @param {string} text @param {AbortSignal} signal
+ */
+export async function parseDotenv(namespace, text, signal) {
+  if (isProtected(namespace))
+    throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
+  /** @type {{variables: {key: string, value?: string}[], pointers: string[]}} */
+  const { variables, pointers } = await request("/ui/parse/dotenv", { body: new Blob([text]), signal });
+  const values = new Map();
+  for (const { key, value = "" } of variables) {
+    const decoded = decodeValue(value);
+    if (decoded === null) throw new Error(`The value of ${key} is not text. Use dsvctl secret import.`);
+    values.set(key, decoded);
+  }
+  const what = pointers.length === 1 ? "is only a reference" : "are only references";
+  const warning = `${pointers.join(", ")} ${what} into another vault, which DSV does not follow. If programs need the secret itself, get it from there and store that.`;
+  return { values: /** @type {Map<string, string>} */ (values), warning: pointers.length > 0 ? warning : "" };
+}
