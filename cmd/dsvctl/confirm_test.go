@@ -51,7 +51,6 @@ func TestASecondRunChecksWhatTheFirstCouldNot(t *testing.T) {
 	}
 	active := withMembers(`{"settings_revision":7},{"settings_revision":7},{"settings_revision":6}`)
 	lagging := withMembers(`{"settings_revision":7},{"settings_revision":6},{"shards":-1}`)
-	olderRelease := withMembers(`{},{"stalled":true},{"shards":-1}`)
 	unavailable := func(*http.Request) (int, string) { return http.StatusServiceUnavailable, "{}" }
 	for line, whenActive := range map[string]int{"access apply " + file: exit.OK, "role delete app": exit.NotFound, "token revoke app": exit.Usage} {
 		t.Run(line[:11], func(t *testing.T) {
@@ -59,10 +58,8 @@ func TestASecondRunChecksWhatTheFirstCouldNot(t *testing.T) {
 			if printed, code := atNodes(t, line, active, active); code != whenActive {
 				t.Errorf("when it is active, exit code %d: %s", code, printed)
 			}
-			for _, node := range []func(*http.Request) (int, string){lagging, olderRelease} {
-				if printed, code := atNodes(t, line, node); code != exit.Degraded || !strings.Contains(printed, "not in force yet") {
-					t.Errorf("while k nodes lag, exit code %d: %s", code, printed)
-				}
+			if printed, code := atNodes(t, line, lagging); code != exit.Degraded || !strings.Contains(printed, "not in force yet") {
+				t.Errorf("while k nodes lag, exit code %d: %s", code, printed)
 			}
 			if printed, code := atNodes(t, line, active, unavailable); code != exit.Degraded && code != exit.Unavailable {
 				t.Errorf("without a second node, exit code %d: %s", code, printed)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
@@ -49,7 +50,7 @@ func parseDotenv(text []byte) ([]byte, error) {
 	pointers := []string{}
 	for _, a := range file.Assignments() {
 		if a.NameOnly { // The word may be a part of a value, so it is not shown.
-			return nil, refusal(dsv.Fault{Line: a.Line, Name: "the line", Detail: "is not NAME=value"})
+			return nil, refusal(dsv.Fault{Line: a.Line, Detail: "is not NAME=value"})
 		}
 		key, err := dsv.ParseKey(a.Name)
 		if err != nil {
@@ -77,6 +78,9 @@ func parseDotenv(text []byte) ([]byte, error) {
 func refusal(f dsv.Fault) error {
 	if f.Name != "" {
 		f.Detail = f.Name + " " + f.Detail
+	}
+	if strings.Contains(f.Detail, " --") {
+		f.Detail += ". The flags are those of dsvctl secret import"
 	}
 	return dsv.Invalid("", fmt.Sprintf("line %d: %s", f.Line, f.Detail))
 }

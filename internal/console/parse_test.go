@@ -34,7 +34,6 @@ func TestDotenvIsReadAsAnImportReadsIt(t *testing.T) {
 			if c.Values != nil || strings.Contains(err.Error(), "hush") {
 				t.Errorf("%q: %v", c.File, err)
 			}
-			t.Log(err)
 			continue
 		}
 		var parsed struct {
