@@ -39,7 +39,7 @@ var errMalformed = dsv.Invalid("body", "is not JSON, or has a malformed field")
 func parseTime(body []byte) ([]byte, error) {
 	var q struct {
 		Text, Zone string
-		Future            bool
+		Future     bool
 	}
 	if json.Unmarshal(body, &q) != nil {
 		return nil, errMalformed
