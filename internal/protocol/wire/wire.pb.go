@@ -1149,8 +1149,7 @@ type Info struct {
 	InSync           bool                   `protobuf:"varint,10,opt,name=in_sync,json=inSync,proto3" json:"in_sync,omitempty"`                                // see dsv.MemberStatus
 	HolderChanges    []*HolderChanges       `protobuf:"bytes,11,rep,name=holder_changes,json=holderChanges,proto3" json:"holder_changes,omitempty"`            // of each partition
 	Partitions       []*PartitionStatus     `protobuf:"bytes,12,rep,name=partitions,proto3" json:"partitions,omitempty"`                                       // of each partition, then of the control topic
-	Changes          [][]byte               `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                             // ignored; it stays, since 0.4 sends more of them than Unmarshal allows of unknown fields
-	Level            uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                                // of records that the node understands, see package meta
+	Level            uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                                // of records that the node understands, see package format
 	SettingsStopped  bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"`     // the node reads no more of them: that part of the log is damaged
 	Stalled          bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                            // see dsv.MemberStatus
 	Warning          string                 `protobuf:"bytes,17,opt,name=warning,proto3" json:"warning,omitempty"`                                             // about the node's own files; status shows it after the node's name
@@ -1163,19 +1162,19 @@ type Info struct {
 	ShownWarning     string                 `protobuf:"bytes,24,opt,name=shown_warning,json=shownWarning,proto3" json:"shown_warning,omitempty"`               // status shows it after the node's name
 	Unreadable       int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                      // see dsv.MemberStatus
 	Refusing         bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                          // it authorizes no caller, and so gives no shards
-	Epoch            uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                // of the newest CONFIG that it had read when it set in_sync; earlier versions leave it out
-	Clock            int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                                // its time, in seconds since 1970; earlier versions leave it out
+	Epoch            uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                                // of the newest CONFIG that it had read when it set in_sync
+	Clock            int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                                // its time, in seconds since 1970
 	Store            string                 `protobuf:"bytes,29,opt,name=store,proto3" json:"store,omitempty"`                                                 // its store.driver; empty for badger
 	StoreServer      string                 `protobuf:"bytes,30,opt,name=store_server,json=storeServer,proto3" json:"store_server,omitempty"`                  // see dsv.MemberStatus
 	StoreUnreachable bool                   `protobuf:"varint,31,opt,name=store_unreachable,json=storeUnreachable,proto3" json:"store_unreachable,omitempty"`  // see dsv.MemberStatus
-	Zone             string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                                   // by its own configuration; earlier versions leave it out
+	Zone             string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                                   // by its own configuration
 	TooFewKeepers    bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`         // it would need the key custodians after a restart
 	AuditFailing     bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`              // see dsv.MemberStatus
 	BackupUs         int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                          // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
 	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.MembershipHash; 0 if its job cannot read it
 	BackupCoverage   []byte                 `protobuf:"bytes,62,opt,name=backup_coverage,json=backupCoverage,proto3" json:"backup_coverage,omitempty"`         // of that backup, see recovery.Header
-	BackupProtection uint64                 `protobuf:"fixed64,63,opt,name=backup_protection,json=backupProtection,proto3" json:"backup_protection,omitempty"` // of that backup, see recovery.ProtectionHash; 0 from release 0.4
-	BackupOutdated   bool                   `protobuf:"varint,64,opt,name=backup_outdated,json=backupOutdated,proto3" json:"backup_outdated,omitempty"`        // its keys or the CONFIG have changed since that backup; releases up to 0.5 leave it out
+	BackupProtection uint64                 `protobuf:"fixed64,63,opt,name=backup_protection,json=backupProtection,proto3" json:"backup_protection,omitempty"` // of that backup, see recovery.ProtectionHash; 0 if release 0.4 has recorded it
+	BackupOutdated   bool                   `protobuf:"varint,64,opt,name=backup_outdated,json=backupOutdated,proto3" json:"backup_outdated,omitempty"`        // its keys or the CONFIG have changed since that backup
 	Notes            *NoteCursor            `protobuf:"bytes,40,opt,name=notes,proto3" json:"notes,omitempty"`                                                 // its newest note, if it has one
 	Repairing        bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                        // it has shards that are due for repair, or has yet to check its shards
 	ThroughPeers     bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`              // it does not read Kafka, and keeps up by pulling
@@ -1294,13 +1293,6 @@ func (x *Info) GetHolderChanges() []*HolderChanges {
 func (x *Info) GetPartitions() []*PartitionStatus {
 	if x != nil {
 		return x.Partitions
-	}
-	return nil
-}
-
-func (x *Info) GetChanges() [][]byte {
-	if x != nil {
-		return x.Changes
 	}
 	return nil
 }
@@ -1525,7 +1517,7 @@ type PartitionStatus struct {
 	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                            // SHA-256
 	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                               // the log has lost records that the node has applied
 	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"`  // the digest at offset
-	ReadsKafka    bool                   `protobuf:"varint,8,opt,name=reads_kafka,json=readsKafka,proto3" json:"reads_kafka,omitempty"` // it gets the partition from Kafka; releases up to 0.4 leave it out
+	ReadsKafka    bool                   `protobuf:"varint,8,opt,name=reads_kafka,json=readsKafka,proto3" json:"reads_kafka,omitempty"` // it gets the partition from Kafka
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2621,7 +2613,7 @@ type State struct {
 	Waiting       string                 `protobuf:"bytes,10,opt,name=waiting,proto3" json:"waiting,omitempty"`        // while it is sealed: the id of the finding that says why
 	Progress      []*Progress            `protobuf:"bytes,11,rep,name=progress,proto3" json:"progress,omitempty"`      // of some partitions, in turn
 	Generation    uint32                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"` // of the log that it reads
-	Stance        uint32                 `protobuf:"varint,13,opt,name=stance,proto3" json:"stance,omitempty"`         // its divergence.Stance; releases up to 0.5 leave it out
+	Stance        uint32                 `protobuf:"varint,13,opt,name=stance,proto3" json:"stance,omitempty"`         // its divergence.Stance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2913,7 +2905,7 @@ type StagedOp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Kind          uint32                 `protobuf:"varint,2,opt,name=kind,proto3" json:"kind,omitempty"`                         // metapb.OpKind
-	OnlyAdds      bool                   `protobuf:"varint,3,opt,name=only_adds,json=onlyAdds,proto3" json:"only_adds,omitempty"` // see replica.Effect; earlier versions leave it out
+	OnlyAdds      bool                   `protobuf:"varint,3,opt,name=only_adds,json=onlyAdds,proto3" json:"only_adds,omitempty"` // see replica.Effect
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3139,7 +3131,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\x8c\v\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xf8\n" +
+	"\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12%\n" +
 	"\x0emissing_shards\x18\x02 \x01(\x03R\rmissingShards\x12\x16\n" +
@@ -3156,8 +3149,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x0eholder_changes\x18\v \x03(\v2\x1a.dsv.wire.v1.HolderChangesR\rholderChanges\x12<\n" +
 	"\n" +
 	"partitions\x18\f \x03(\v2\x1c.dsv.wire.v1.PartitionStatusR\n" +
-	"partitions\x12\x18\n" +
-	"\achanges\x18\r \x03(\fR\achanges\x12\x14\n" +
+	"partitions\x12\x14\n" +
 	"\x05level\x18\x0e \x01(\rR\x05level\x12)\n" +
 	"\x10settings_stopped\x18\x0f \x01(\bR\x0fsettingsStopped\x12\x18\n" +
 	"\astalled\x18\x10 \x01(\bR\astalled\x12\x18\n" +
@@ -3193,7 +3185,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\x12\x1c\n" +
 	"\trepairing\x18P \x01(\bR\trepairing\x12#\n" +
 	"\rthrough_peers\x18Q \x01(\bR\fthroughPeers\x12\x16\n" +
-	"\x06outage\x18R \x01(\rR\x06outage\"\xe0\x01\n" +
+	"\x06outage\x18R \x01(\rR\x06outageJ\x04\b\r\x10\x0e\"\xe0\x01\n" +
 	"\x0fPartitionStatus\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
