@@ -45,9 +45,8 @@ and keep the same token. A renewal does not ask the issuer.`,
   dsvctl binding create nomad/web --role shop --claim nomad_namespace=shop --period 30m
   dsvctl binding create sso/developers --role shop-dev --group developers --ttl 8h`,
 	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --tag v1.0.0",
-	onUpdate: `At format level 6 or higher, existing logins stay valid if the update only admits
-more callers, adds roles or raises lifetimes. Any other update ends them, even
-one that changes nothing.`,
+	onUpdate: `Existing logins stay valid if the update only admits more callers, adds roles or
+raises lifetimes. Any other update ends them, even one that changes nothing.`,
 	onDelete: "Its logins end at once.",
 	columns:  []string{"role", "ttl", "audience", "claim", "var"},
 	flags:    newBindingFlags,
