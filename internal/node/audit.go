@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/keys/keeper"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 	"github.com/dsvault/dsv/internal/store"
 )

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/keys/identity"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // restartBrokers is the next step if only brokers have an old certificate. A renewal covers all certificates, so the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/keys/identity"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 func TestFirstFindingNamesTheCureForCertificates(t *testing.T) {

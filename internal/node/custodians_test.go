@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/custodian"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/tests/kit/configtest"
 	"github.com/dsvault/dsv/tests/kit/memnet"
 )

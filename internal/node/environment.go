@@ -12,9 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/node/gossip"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/tracing"
 	"github.com/dsvault/dsv/internal/process"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/store/driver"
 )
 

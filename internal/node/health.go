@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gossip"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
 

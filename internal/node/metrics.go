@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/metrics"
 	"github.com/dsvault/dsv/internal/base/version"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // metrics adds this node's own metrics to /metrics. It may be called only once the store is open.

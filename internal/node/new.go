@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/keys/custodian"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/node/api"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

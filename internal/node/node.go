@@ -15,9 +15,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/api"
 	"github.com/dsvault/dsv/internal/node/gossip"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/process"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

@@ -3,7 +3,7 @@ package node
 import (
 	"fmt"
 
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // closeTimeout is how long Serve waits for a node to close. On a failed disk Badger retries its last table forever, and

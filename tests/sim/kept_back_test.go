@@ -19,9 +19,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/node/gateway"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // AccessAdmin lists, explains and changes tokens, roles, issuers and bindings. It reads and writes no secret.

@@ -5,9 +5,9 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/login"
 	"github.com/dsvault/dsv/internal/protocol/e2e"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // EndToEndLogin serves the steps of an end-to-end login. A step that completes the login or fails is noted in the

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/gateway"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/kit/core"
 )

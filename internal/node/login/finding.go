@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // Finding returns the warning about issuers whose keys this node cannot get, or nil. Its text is worded to follow the

@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/access/jwt"
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/state"
 )

@@ -14,9 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/dial"
 	"github.com/dsvault/dsv/internal/base/limit"
 	"github.com/dsvault/dsv/internal/base/sleep"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // upkeepInterval is how often expired tokens and notes are dropped, and key sets that are due are fetched.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/tracing"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 const (

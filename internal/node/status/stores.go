@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node/health"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // storeInMemory is the dsv.MemberStatus.Store of a member that keeps nothing over a restart.

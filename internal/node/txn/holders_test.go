@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/node/txn"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	shared "github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/tests/kit/core"
 )

@@ -30,9 +30,9 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/keeper/daemon"
 	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/node/health"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/tests/kit/kafka"
 )
 
