@@ -150,7 +150,8 @@ func state(ts *testscript.TestScript, _ bool, args []string) {
 	at := dsv.Time{Time: time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)}
 	status := dsv.Status{
 		Cluster: "test", Node: "n1", Software: "0.1", State: args[0], Why: []string{"n2 does not answer"},
-		Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
+		Findings: []dsv.Finding{{ID: "member-down", Severity: args[0], Text: "n2 does not answer"}},
+		Quorum:   dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members: []dsv.MemberStatus{
 			{Node: "n1", Addr: "h1:1", State: "alive", Position: 42, Shards: 7, DiskFree: 600 << 20, RTT: 0.4, LastSeen: at, MustRun: []string{"n2 does not answer", "n3 does not have all its shards yet"}},
 			{Node: "n2", Addr: "127.0.0.1:0", State: "dead", Sealed: true, Position: 40, Lag: 2, Shards: -1, Holes: -1, Staged: -1, DiskFree: -1},

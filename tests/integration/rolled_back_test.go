@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/protocol/divergence"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -72,7 +72,7 @@ func TestStatusAfterMostMachinesWentBack(t *testing.T) {
 	whileOff(func(disk string) error { return exec.Command("cp", "-a", disk, disk+".snapshot").Run() })
 	until(t, "the restarts raise no alarm, and end", func() error {
 		out, code := ctl("status", nil)
-		if strings.Contains(out, divergence.ID) {
+		if strings.Contains(out, health.MembersDisagree.ID()) {
 			t.Fatalf("a false alarm:\n%s", out)
 		}
 		if code != 0 {
@@ -101,12 +101,12 @@ func TestStatusAfterMostMachinesWentBack(t *testing.T) {
 	})
 
 	const sides = "applied on n4, n5 are missing from the log that is followed by n1, n2, n3"
-	says("--addr "+w.Endpoint(0), 6, sides, "has records that the log lacks", divergence.Runbook)
+	says("--addr "+w.Endpoint(0), 6, sides, "has records that the log lacks", health.MembersDisagree.Runbook())
 	says("--addr "+w.Endpoint(3), 7, sides, "follows the log")
 	says("--addr "+w.Endpoint(3)+","+w.Endpoint(0)+" --token-file "+leaked, 6, sides, "that n1 accepts is refused by n4, n5")
 	until(t, "n1 raises the alarm by itself", func() error {
 		s, err := w.at[0].Status(t.Context())
-		if err == nil && (len(s.Alarms) == 0 || s.Findings[0].ID != divergence.ID) {
+		if err == nil && (len(s.Alarms) == 0 || s.Findings[0].ID != health.MembersDisagree.ID()) {
 			err = fmt.Errorf("%+v", s.Findings)
 		}
 		return err

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/doctor"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // NewDoctor returns the command dsvctl doctor.
@@ -87,13 +88,11 @@ func checkMachine(ctx context.Context, a *cmdutil.App, root string) ([]doctor.Re
 }
 
 func printReports(a *cmdutil.App, reports []doctor.Report, verbose bool) error {
-	failures := doctor.Diagnoses(reports, doctor.Failed)
-	warnings := doctor.Diagnoses(reports, doctor.Warning)
+	failures := doctor.Findings(reports, doctor.Failed)
+	warnings := doctor.Findings(reports, doctor.Warning)
 	err := a.Print(reports, func(w io.Writer) {
-		for _, d := range slices.Concat(failures, warnings) {
-			for _, line := range d.Lines(len(reports) > 1) {
-				output.Row(w, line)
-			}
+		for _, line := range health.Lines(slices.Concat(failures, warnings)) {
+			output.Row(w, line)
 		}
 		for i, report := range reports {
 			passed := lists.FilterMap(report.Results, func(r doctor.Result) (doctor.Result, bool) { return r, r.State == doctor.OK })

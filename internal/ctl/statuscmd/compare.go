@@ -2,7 +2,6 @@ package statuscmd
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -12,10 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/protocol/divergence"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
-
-// notComparedID identifies the finding about members that run, but give this command no status.
-const notComparedID = "members-not-compared"
 
 // comparedStatus is the status of one node, with the findings that the answers of all members add.
 type comparedStatus struct {
@@ -60,13 +57,18 @@ func (r statusRound) compare(before statusRound) comparedStatus {
 			unproven = append(unproven, m.node)
 		}
 	}
-	s.addNotCompared(unproven, "no token was sent to %[1]s, whose configuration or member key differs from what %[2]s expects",
-		"Keep every disk. Unless they were stolen, add their addresses to --addr, and ask again.")
-	s.addNotCompared(refusing, "the token that %[2]s accepts is refused by %[1]s: "+
-		"it may have been created or revoked in records that only some nodes have",
-		"Keep every disk, and ask again with a token that is older and was never revoked.")
-	s.addDisagreement(cmp.Or(divergence.Compare(copies), r.reportedDisagreement()))
-	s.Findings = divergence.AsRootCause(s.Findings)
+	if unproven != nil {
+		health.Amend(&s.Status, r.notCompared(unproven,
+			"no token was sent to %[1]s, whose configuration or member key differs from what %[2]s expects"))
+	}
+	if refusing != nil {
+		f := r.notCompared(refusing, "the token that %[2]s accepts is refused by %[1]s: "+
+			"it may have been created or revoked in records that only some nodes have")
+		health.Amend(&s.Status, f.WithNext("Keep every disk, and ask again with a token that is older and was never revoked."))
+	}
+	if !health.Contains(s.Findings, health.MembersDisagree) {
+		health.Amend(&s.Status, cmp.Or(divergence.Compare(copies), r.reportedDisagreement()))
+	}
 	return s
 }
 
@@ -127,9 +129,9 @@ func stanceOf(m memberAnswer) divergence.Stance {
 		return divergence.Unknown
 	case slices.ContainsFunc(m.status.Partitions, trimmed):
 		return divergence.Waits
-	case hasFinding(m.status, "log-damaged"):
+	case health.Contains(m.status.Findings, health.LogDamaged):
 		return divergence.Refuses
-	case hasFinding(m.status, "topics-gone", "topics-missing", "log-closed"):
+	case health.Contains(m.status.Findings, health.TopicsGone, health.TopicsMissing, health.LogClosed):
 		return divergence.Waits
 	}
 	return divergence.Follows
@@ -176,48 +178,22 @@ func generationOf(partitions []dsv.PartitionStatus) (generation int) {
 	return generation
 }
 
-func hasFinding(s dsv.Status, ids ...string) bool {
-	return slices.ContainsFunc(s.Findings, func(f dsv.Finding) bool { return slices.Contains(ids, f.ID) })
-}
-
 // reportedDisagreement returns a disagreement that a member has found by itself, or nil. A member may reach nodes that
 // this machine cannot. The text is quoted, because a compromised node could give advice about others.
-func (r statusRound) reportedDisagreement() *divergence.Disagreement {
+func (r statusRound) reportedDisagreement() *health.Finding {
 	for _, m := range r.answers {
-		for _, f := range m.status.Findings {
-			if f.ID == divergence.ID {
-				return &divergence.Disagreement{Text: fmt.Sprintf("%s says: %#.300q", m.node, f.Text), Subject: f.Subject}
-			}
+		if i := health.Index(m.status.Findings, health.MembersDisagree); i >= 0 {
+			f := m.status.Findings[i]
+			return health.MembersDisagree.Newf("%s says: %#.300q", m.node, f.Text).About(f.Subject, "")
 		}
 	}
 	return nil
 }
 
-// addDisagreement adds the alarm about d, unless d is nil or the named node has raised that alarm itself.
-func (s *comparedStatus) addDisagreement(d *divergence.Disagreement) {
-	if d == nil || hasFinding(s.Status, divergence.ID) {
-		return
-	}
-	s.Findings = slices.Insert(s.Findings, 0, dsv.Finding{ID: divergence.ID, Severity: dsv.Degraded, Alarm: true,
-		Text: d.Text, Subject: d.Subject, Next: divergence.Next, Runbook: divergence.Runbook})
-	message := d.Text + ". See " + divergence.Runbook
-	s.Why = slices.Insert(s.Why, 0, message)
-	s.Alarms = slices.Insert(s.Alarms, 0, message)
-	if s.State == dsv.Healthy {
-		s.State = dsv.Degraded
-	}
-}
-
-// addNotCompared warns of nodes, if there are any. format takes their names, and that of the named node.
-func (s *comparedStatus) addNotCompared(nodes []dsv.NodeID, format, next string) {
-	if nodes == nil {
-		return
-	}
+// notCompared returns the finding about nodes that gave no status. format takes their names, and that of the named node.
+func (r statusRound) notCompared(nodes []dsv.NodeID, format string) *health.Finding {
 	subject := divergence.Names(nodes)
-	text := fmt.Sprintf(format, subject, s.Node)
-	s.Findings = slices.Insert(s.Findings, 0, dsv.Finding{ID: notComparedID, Severity: "warning",
-		Text: text, Subject: subject, Next: next, Runbook: divergence.Runbook})
-	s.Warnings = slices.Insert(s.Warnings, 0, text+". See "+divergence.Runbook)
+	return health.MembersNotCompared.Newf(format, subject, r.shown.Node).About(subject, "")
 }
 
 var stanceTexts = map[divergence.Stance]string{
@@ -241,7 +217,7 @@ func summarize(m memberAnswer, stance divergence.Stance) answerSummary {
 
 // answerLines shows each member's own answer, if a finding says that the answers differ.
 func answerLines(w io.Writer, s comparedStatus) {
-	if !hasFinding(s.Status, divergence.ID, notComparedID) {
+	if !health.Contains(s.Findings, health.MembersDisagree, health.MembersNotCompared) {
 		return
 	}
 	output.Row(w)

@@ -7,10 +7,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/protocol/divergence"
 )
 
-// answerAt is the answer of a healthy node of release 0.5, which raises no alarm about a disagreement by itself.
+const disagree, notCompared = "members-disagree", "members-not-compared"
+
+// answerAt is the answer of a healthy node, which raises no alarm about a disagreement by itself.
 func answerAt(applied, end int64, change ...func(*dsv.Status)) memberAnswer {
 	s := dsv.Status{State: dsv.Healthy, Partitions: []dsv.PartitionStatus{{Applied: applied, End: end, T: dsv.TimeOf(applied)}}}
 	for _, f := range change {
@@ -36,7 +37,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 	gone := func(s *dsv.Status) { s.Findings = []dsv.Finding{{ID: "topics-gone"}} }
 	otherClock := func(s *dsv.Status) { s.Partitions[0].T = dsv.TimeOf(5e6) }
 	digest := func(d string) func(*dsv.Status) { return func(s *dsv.Status) { s.Partitions[0].Digest = d } }
-	reports := func(s *dsv.Status) { s.Findings = []dsv.Finding{{ID: divergence.ID, Text: "n3 differs"}} }
+	reports := func(s *dsv.Status) { s.Findings = []dsv.Finding{{ID: disagree, Text: "n3 differs"}} }
 	failed := func(kind dsv.Kind, code dsv.Code) memberAnswer { return memberAnswer{err: dsv.E(kind, code, "no")} }
 	refusal := failed(dsv.KindUnauthenticated, "")
 	unproven := failed(dsv.KindConflict, dsv.CodeNotReady)
@@ -62,18 +63,18 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 			first: []memberAnswer{at9, answerAt(12, -1)}, second: []memberAnswer{answerAt(19, 20), answerAt(22, -1)}},
 		"one learns of a token late": {first: []memberAnswer{at9, refusal}, second: []memberAnswer{at9, at9}},
 
-		"the log went back":       {first: []memberAnswer{at9, answerAt(20, 10, stopped)}, id: divergence.ID, text: "applied on n2 are missing"},
-		"it has not noticed that": {first: []memberAnswer{at9, answerAt(20, -1)}, id: divergence.ID, text: "applied on n2 are missing"},
-		"the log has grown again": {first: []memberAnswer{answerAt(30, 31), answerAt(20, 31, stopped)}, id: divergence.ID, text: "refused by n2"},
-		"its settings diverged":   {first: []memberAnswer{at9, failed(dsv.KindUnavailable, dsv.CodeLogDiverged)}, id: divergence.ID, text: "refused by n2"},
-		"another generation":      {first: []memberAnswer{at9, answerAt(nextLog+9, -1, gone)}, id: divergence.ID, text: "known to n2, but not to n1"},
-		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, seesN2At(nextLog+5)), unproven}, id: divergence.ID, text: "known to n2"},
-		"another newest record":   {first: []memberAnswer{at9, answerAt(9, 10, otherClock)}, id: divergence.ID, text: "on n2 differ"},
+		"the log went back":       {first: []memberAnswer{at9, answerAt(20, 10, stopped)}, id: disagree, text: "applied on n2 are missing"},
+		"it has not noticed that": {first: []memberAnswer{at9, answerAt(20, -1)}, id: disagree, text: "applied on n2 are missing"},
+		"the log has grown again": {first: []memberAnswer{answerAt(30, 31), answerAt(20, 31, stopped)}, id: disagree, text: "refused by n2"},
+		"its settings diverged":   {first: []memberAnswer{at9, failed(dsv.KindUnavailable, dsv.CodeLogDiverged)}, id: disagree, text: "refused by n2"},
+		"another generation":      {first: []memberAnswer{at9, answerAt(nextLog+9, -1, gone)}, id: disagree, text: "known to n2, but not to n1"},
+		"a peer on a later log":   {first: []memberAnswer{answerAt(9, 10, seesN2At(nextLog+5)), unproven}, id: disagree, text: "known to n2"},
+		"another newest record":   {first: []memberAnswer{at9, answerAt(9, 10, otherClock)}, id: disagree, text: "on n2 differ"},
 		"another digest": {first: []memberAnswer{answerAt(300, 310, digest("256:aa")), answerAt(309, 310, digest("256:bb"))},
-			id: divergence.ID, text: "on n2 differ"},
-		"another member hears more": {first: []memberAnswer{at9, answerAt(9, 10, reports)}, id: divergence.ID, text: "n2 says: `n3 differs`"},
-		"one refuses the token":     {first: []memberAnswer{at9, refusal}, id: notComparedID, text: "n1 accepts is refused by n2"},
-		"one proves nothing":        {first: []memberAnswer{at9, unproven}, id: notComparedID, text: "no token was sent to n2"},
+			id: disagree, text: "on n2 differ"},
+		"another member hears more": {first: []memberAnswer{at9, answerAt(9, 10, reports)}, id: disagree, text: "n2 says: `n3 differs`"},
+		"one refuses the token":     {first: []memberAnswer{at9, refusal}, id: notCompared, text: "n1 accepts is refused by n2"},
+		"one proves nothing":        {first: []memberAnswer{at9, unproven}, id: notCompared, text: "no token was sent to n2"},
 	} {
 		before := roundOf(c.first...)
 		now := before
@@ -90,7 +91,7 @@ func TestStatusComparesTheAnswers(t *testing.T) {
 		if len(s.Findings) == 0 || s.Findings[0].ID != c.id || !strings.Contains(s.Findings[0].Text, c.text) {
 			t.Errorf("%s: got %+v, want %s with %q", name, s.Findings, c.id, c.text)
 		}
-		if alarm := c.id == divergence.ID; alarm != (s.State == dsv.Degraded) || alarm != (len(s.Alarms) == 1) {
+		if alarm := c.id == disagree; alarm != (s.State == dsv.Degraded) || alarm != (len(s.Alarms) == 1) {
 			t.Errorf("%s: %s with the alarms %q", name, s.State, s.Alarms)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,12 +15,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
-	"github.com/dsvault/dsv/internal/protocol/divergence"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // New returns the command dsvctl status.
@@ -73,7 +75,7 @@ func showStatus(ctx context.Context, a *cmdutil.App, c *client.Client, margin in
 	}
 	if dsv.CodeOf(err) == dsv.CodeLogDiverged {
 		a.Note("this node disagrees with others about the log. Keep every disk, and name another node with --addr: see %s",
-			divergence.Runbook)
+			health.MembersDisagree.Runbook())
 	}
 	if err != nil {
 		return err
@@ -100,7 +102,9 @@ func statusTable(w io.Writer, compared comparedStatus) {
 	s := compared.Status
 	output.Row(w, fmt.Sprintf("%s  cluster %s  k=%d n=%d w=%d  reachable %d  margin %d (%s)",
 		strings.ToUpper(s.State), s.Cluster, s.K, s.N, s.W, s.Reachable, s.Margin, marginsText(s)))
-	findingLines(w, s)
+	for _, line := range health.Lines(s.Findings) {
+		output.Row(w, line)
+	}
 	logLine(w, s)
 	backupLine(w, s)
 	if len(s.Protected) > 0 {
@@ -195,6 +199,22 @@ func logLine(w io.Writer, s dsv.Status) {
 			output.Row(w, fmt.Sprintf("  partition %d stopped: %s", p.Partition, p.Diverged))
 		}
 	}
+}
+
+// backupLine prints the age of the newest set that can be restored, and that of each node's backup.
+func backupLine(w io.Writer, s dsv.Status) {
+	line := "backups: too few are known to restore the cluster"
+	if !s.Backup.Restorable.IsZero() {
+		line = "backups: the newest complete set is " + health.Age(s.Backup.Restorable) + " old"
+	}
+	ages := lists.FilterMap(s.Members, func(m dsv.MemberStatus) (string, bool) {
+		return string(m.Node) + " " + health.Age(m.LastBackup), !m.LastBackup.IsZero()
+	})
+	if len(ages) > 0 {
+		slices.Sort(ages)
+		line += " (" + strings.Join(ages, ", ") + ")"
+	}
+	output.Row(w, line)
 }
 
 func mebibytes(n int64) string {

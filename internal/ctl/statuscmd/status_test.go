@@ -13,8 +13,9 @@ func TestAStatusDoesNotCommandTheTerminal(t *testing.T) {
 	const evil = "x\x1b[2K\nn2"
 	lines := func(text string) int {
 		out.Reset()
-		statusTable(&out, comparedStatus{Status: dsv.Status{State: text, Cluster: text, Why: []string{text}, Alarms: []string{text + "!"}, Warnings: []string{text},
-			Log: dsv.LogStatus{Brokers: []string{text}}, Partitions: []dsv.PartitionStatus{{Diverged: text}}}})
+		statusTable(&out, comparedStatus{Status: dsv.Status{State: text, Cluster: text,
+			Findings: []dsv.Finding{{ID: text, Severity: text, Text: text, Next: text, Runbook: text}, {Text: text, CausedBy: text}},
+			Log:      dsv.LogStatus{Brokers: []string{text}}, Partitions: []dsv.PartitionStatus{{Diverged: text}}}})
 		return bytes.Count(out.Bytes(), []byte("\n"))
 	}
 	if want := lines("x"); lines(evil) != want || bytes.ContainsRune(out.Bytes(), 0x1b) {

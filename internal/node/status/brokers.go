@@ -66,21 +66,20 @@ func (b brokerMap) neededZones() map[string]bool {
 	return needed
 }
 
-// neededAt returns why the machine of an address must run until other brokers are in sync again, or nil. A machine that
+// neededAt returns why the machine of an address must run until other brokers are in sync again, or "". A machine that
 // the log always needs, such as that of its only broker, does not count: its node could never be stopped.
-func (b brokerMap) neededAt(addr string) *health.Finding {
+func (b brokerMap) neededAt(addr string) string {
 	isThere := func(r commitlog.Replica) bool { return strings.EqualFold(r.Host, hostOf(addr)) }
 	for _, set := range b.sets {
 		lost := lists.Count(set.InSync, isThere)
 		neededNow := lost > 0 && len(set.InSync)-lost < set.Needed
 		neededAlways := set.Size()-lost < set.Needed
 		if neededNow && !neededAlways {
-			return health.BrokersOutOfSync.Newf(
-				"its machine runs Kafka broker %d, which writes need until the brokers with the ids %v are in sync",
+			return fmt.Sprintf("its machine runs Kafka broker %d, which writes need until the brokers with the ids %v are in sync",
 				set.InSync[slices.IndexFunc(set.InSync, isThere)].ID, set.OutOfSync)
 		}
 	}
-	return nil
+	return ""
 }
 
 // maxBrokerReserve caps the free space below which a broker's disk is low, since a fifth of a large disk is plenty.

@@ -45,7 +45,7 @@ func TestBrokersCountForMachinesAndZones(t *testing.T) {
 		b := newBrokerMap([]commitlog.ReplicaSet{set}, st)
 		var mustRun []string
 		for _, m := range st.Members {
-			if b.neededAt(m.Addr) != nil {
+			if b.neededAt(m.Addr) != "" {
 				mustRun = append(mustRun, string(m.Node))
 			}
 		}

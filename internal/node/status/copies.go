@@ -1,7 +1,6 @@
 package status
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -40,9 +39,7 @@ func (r *report) addDisagreement() {
 			own.Differing = append(own.Differing, m.Node)
 		}
 	}
-	if d := divergence.Compare(append(copies, own)); d != nil {
-		r.add(health.MembersDisagree.Because(errors.New(d.Text)).About(d.Subject, ""))
-	}
+	r.add(divergence.Compare(append(copies, own)))
 }
 
 // copyOf returns what is known of another member's copy of the log. The member's own response takes precedence, because

@@ -24,12 +24,8 @@ const (
 	stateDiskless = "diskless"
 )
 
-const (
-	// infoTimeout is how long the members have to respond. It is enough for a distant node.
-	infoTimeout = 450 * time.Millisecond
-	// maxClockSkew is how far the clocks of two nodes may differ without a warning.
-	maxClockSkew = 10 * time.Second
-)
+// infoTimeout is how long the members have to respond. It is enough for a distant node.
+const infoTimeout = 450 * time.Millisecond
 
 // addMembers adds self, the other members and the keepers, and computes the margins.
 func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
@@ -100,8 +96,7 @@ func (r *report) queryMembers(ctx context.Context, members []dsv.MemberStatus, a
 		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
 			m.Sealed = true
 		case r.Peers.Reachable(m.Node):
-			slow := health.MemberSlow.Newf("it did not say in time whether it could start again: ask once more")
-			m.MustRun = []string{slow.Cause.Error()}
+			m.MustRun = []string{"it did not say in time whether it could start again: ask once more"}
 		}
 	}
 	return answers
@@ -156,11 +151,11 @@ func (r *report) warningsIn(node dsv.NodeID, info *wire.Info) []*health.Finding 
 		warnings = append(warnings, f.About(string(node), fmt.Sprintf("%%s each report: %#q", reported)))
 	}
 	skew := time.Since(time.Unix(info.Clock, 0)).Abs()
-	if info.Clock != 0 && skew > maxClockSkew {
+	if info.Clock != 0 && skew > health.MaxClockSkew {
 		warnings = append(warnings, health.ClockSkew.Newf("the clocks of %s and %s differ by %v. Correct them, "+
 			"because each node uses its own clock to expire tokens and certificates",
 			node, r.st.Node, skew.Truncate(time.Second)).
-			About(string(node), fmt.Sprintf("the clock of %s differs from those of %%s by over %v", r.st.Node, maxClockSkew)))
+			About(string(node), fmt.Sprintf("the clock of %s differs from those of %%s by over %v", r.st.Node, health.MaxClockSkew)))
 	}
 	return warnings
 }

@@ -1,21 +1,22 @@
 package status
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // setMustRun lists for each member why it must keep running: without it, some secret would have fewer than w holders
 // that have their shard and take writes; the log needs a broker on its machine; or the member might not start again.
+// The reasons name no runbooks, since the findings of the status do.
 func (r *report) setMustRun(brokers brokerMap) {
-	unfit := map[dsv.NodeID]*health.Finding{}
+	unfit := map[dsv.NodeID]string{}
 	for _, m := range r.st.Members {
 		unfit[m.Node] = r.unfitForWrites(m)
 	}
-	hazards := causes(r.startHazards())
+	hazards := r.startHazards()
 	if r.alarm(health.MembersDisagree) != nil {
 		hazards = append(hazards, "the nodes disagree about the log, and any of them may have the only copy of the newest records")
 	}
@@ -23,57 +24,49 @@ func (r *report) setMustRun(brokers brokerMap) {
 		m := &r.st.Members[i]
 		reasons := r.neededForQuorum(m.Node, unfit)
 		if r.neededForReads(*m) {
-			needed := health.AuditFailing.Newf("reads need it while other nodes cannot write their audit logs")
-			reasons = append(reasons, needed.Cause.Error())
+			reasons = append(reasons, "reads need it while other nodes cannot write their audit logs")
 		}
-		if needed := brokers.neededAt(m.Addr); needed != nil {
-			reasons = append(reasons, needed.Cause.Error())
+		if needed := brokers.neededAt(m.Addr); needed != "" {
+			reasons = append(reasons, needed)
 		}
 		reasons = append(reasons, m.MustRun...) // These are the reasons that the member itself reports.
 		if m.KeyAtRisk {
-			atRisk := health.RootKeyAtRisk.Newf(
-				"too few keepers hold a share of its root key: it might not start again without the key custodians")
-			reasons = append(reasons, atRisk.Cause.Error())
+			reasons = append(reasons, "too few keepers hold a share of its root key: it might not start again without the key custodians")
 		}
 		m.MustRun = append(reasons, hazards...)
 	}
 }
 
-// causes returns the texts of findings without their runbooks, which dsv.Status.Why names already.
-func causes(findings []*health.Finding) []string {
-	return lists.Map(findings, func(f *health.Finding) string { return f.Cause.Error() })
-}
-
-// unfitForWrites returns why a member cannot stand in for another one, or nil if it can.
-func (r *report) unfitForWrites(m dsv.MemberStatus) *health.Finding {
+// unfitForWrites returns why a member cannot stand in for another one, or "" if it can.
+func (r *report) unfitForWrites(m dsv.MemberStatus) string {
 	switch {
 	case !r.responds(m):
-		return health.MemberDown.Newf("%s does not answer, or is sealed", m.Node)
+		return fmt.Sprintf("%s does not answer, or is sealed", m.Node)
 	case m.State == stateStopping:
-		return health.MemberStopping.Newf("%s is stopping", m.Node)
+		return fmt.Sprintf("%s is stopping", m.Node)
 	case m.State == stateDiskless:
-		return health.StoreDeleted.Newf("%s is diskless", m.Node)
+		return fmt.Sprintf("%s is diskless", m.Node)
 	case r.pullsFromPeers(m):
-		return health.LogThroughPeers.Newf("%s cannot read from Kafka, and depends on the other nodes to keep up", m.Node)
+		return fmt.Sprintf("%s cannot read from Kafka, and depends on the other nodes to keep up", m.Node)
 	case !m.Whole:
-		return health.MemberUnsure.Newf("%s does not have all its shards yet, or cannot tell", m.Node)
+		return fmt.Sprintf("%s does not have all its shards yet, or cannot tell", m.Node)
 	case diskFull(m):
-		return health.DiskLow.Newf("the disk of %s is full", m.Node)
+		return fmt.Sprintf("the disk of %s is full", m.Node)
 	case r.stalled(m):
-		return health.MemberStalled.Newf("%s takes no writes", m.Node)
+		return fmt.Sprintf("%s takes no writes", m.Node)
 	}
-	return nil
+	return ""
 }
 
 // neededForQuorum returns an empty list if writes go on without a node, and otherwise the reasons why they would not.
-func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.Finding) []string {
-	remaining := r.minHolders(func(m dsv.MemberStatus) bool { return m.Node != node && unfit[m.Node] == nil })
+func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]string) []string {
+	remaining := r.minHolders(func(m dsv.MemberStatus) bool { return m.Node != node && unfit[m.Node] == "" })
 	if remaining >= r.st.W {
 		return []string{}
 	}
-	var reasons []*health.Finding
+	var reasons []string
 	for _, m := range r.st.Members {
-		if m.Node != node && unfit[m.Node] != nil {
+		if m.Node != node && unfit[m.Node] != "" {
 			reasons = append(reasons, unfit[m.Node])
 		}
 	}
@@ -81,7 +74,7 @@ func (r *report) neededForQuorum(node dsv.NodeID, unfit map[dsv.NodeID]*health.F
 		// The status lists this finding nowhere else, so the message names its runbook.
 		return []string{health.NoSpareHolder.Newf("writes need %d of %d nodes", r.st.W, r.st.N).Error()}
 	}
-	return causes(reasons)
+	return reasons
 }
 
 // neededForReads reports whether fewer than k holders with a working audit log would be left without m. A holder that
@@ -95,23 +88,22 @@ func (r *report) neededForReads(m dsv.MemberStatus) bool {
 }
 
 // startHazards returns what could keep any node that starts now from catching up.
-func (r *report) startHazards() []*health.Finding {
+func (r *report) startHazards() (hazards []string) {
 	h := r.Health
-	hazards := []*health.Finding{h.Find(health.LogTruncated)}
+	if f := h.Find(health.LogTruncated); f != nil {
+		hazards = append(hazards, f.Cause.Error())
+	}
 	if f := r.alarm(health.TopicsChanged); f != nil {
-		hazards = append(hazards, f.Kind.Newf("a node that starts now would not follow the log: %w", f.Cause))
+		hazards = append(hazards, "a node that starts now would not follow the log: "+f.Cause.Error())
 	}
 	if r.alarm(health.Lagging) != nil {
-		hazards = append(hazards, health.Lagging.Newf(
-			"the node that answers is behind in reading the log: one that starts now might not catch up"))
+		hazards = append(hazards, "the node that answers is behind in reading the log: one that starts now might not catch up")
 	}
 	if !r.logWorks() || h.Has(health.LogClosed) {
-		hazards = append(hazards, health.LogDown.Newf(
-			"the log does not answer, or is closed: a node that starts now cannot read what it missed"))
+		hazards = append(hazards, "the log does not answer, or is closed: a node that starts now cannot read what it missed")
 	}
 	if h.Has(health.LogDamaged) {
-		hazards = append(hazards, health.LogDamaged.Newf(
-			"a part of the log is damaged: a node that starts with an empty disk cannot read it"))
+		hazards = append(hazards, "a part of the log is damaged: a node that starts with an empty disk cannot read it")
 	}
-	return slices.DeleteFunc(hazards, func(f *health.Finding) bool { return f == nil })
+	return hazards
 }

@@ -83,7 +83,7 @@ const maxNames = 20
 // NameUnreadable adds to one caller's status the names of the versions that this node cannot repair. Findings
 // themselves never name a secret, since everybody who may observe the cluster gets them.
 func NameUnreadable(st *dsv.Status, versions []meta.Version, mayName func(dsv.Path) bool) {
-	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.Unreadable.ID() })
+	i := health.Index(st.Findings, health.Unreadable)
 	if i < 0 || st.Members[0].Unreadable <= 0 {
 		return
 	}

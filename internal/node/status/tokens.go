@@ -31,7 +31,7 @@ func (r *report) addExpiringTokens() {
 
 // NameExpiringTokens adds the names of the tokens that expire first to the status of a caller who may list tokens.
 func (rp *Reporter) NameExpiringTokens(st *dsv.Status) {
-	i := slices.IndexFunc(st.Findings, func(f dsv.Finding) bool { return f.ID == health.TokenExpires.ID() })
+	i := health.Index(st.Findings, health.TokenExpires)
 	if i < 0 {
 		return
 	}

@@ -9,14 +9,11 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
-const (
-	warnSkew = 2 * time.Second
-	failSkew = 10 * time.Second // From here on, `dsvctl status` warns too.
-
-	clockAdvice = "Run NTP on all machines: see docs/runbooks/clock-skew.md"
-)
+// warnSkew is the difference of two clocks from which the doctor warns. It fails where a status warns.
+const warnSkew = 2 * time.Second
 
 // leastSkew returns by how much another clock is certainly ahead; behind is negative. This machine asked at sent, and
 // had the answer at received. In between, the other clock showed first and then last.
@@ -36,8 +33,8 @@ func evaluateSkew(skew time.Duration, other string) Result {
 	if skew < 0 {
 		direction = "behind"
 	}
-	result := Clock.warn("the clock is %s %s that of %s", skew.Abs().Round(time.Second), direction, other).advise(clockAdvice)
-	if skew.Abs() >= failSkew {
+	result := Clock.warn("the clock is %s %s that of %s", skew.Abs().Round(time.Second), direction, other).as(health.ClockSkew)
+	if skew.Abs() >= health.MaxClockSkew {
 		result.State = Failed
 	}
 	return result

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // slowSync is the time of a sync from which on writes are noticeably slow.
@@ -36,14 +37,13 @@ func (n *node) checkDisk(context.Context) []Result {
 }
 
 func (n *node) evaluateSpace(dir string, free int64) Result {
-	const advice = "Make room, or enlarge the disk: see docs/runbooks/disk-full.md"
 	floor := int64(n.cfg.Limits.FreeFloorBytes)
 	auditGrowth := max(int64(n.cfg.Audit.MaxBytes)-disk.Used(n.dataFile("audit")), 0)
 	switch {
 	case free < floor:
-		return Disk.fail("%s has %d MiB free, and below %d MiB the node takes no writes", dir, free>>20, floor>>20).advise(advice)
+		return Disk.fail("%s has %d MiB free, and below %d MiB the node takes no writes", dir, free>>20, floor>>20).as(health.DiskLow)
 	case free < floor+auditGrowth:
-		return Disk.warn("%s has %d MiB free, and the audit log may take %d MiB more", dir, free>>20, auditGrowth>>20).advise(advice)
+		return Disk.warn("%s has %d MiB free, and the audit log may take %d MiB more", dir, free>>20, auditGrowth>>20).as(health.DiskLow)
 	}
 	return Disk.ok("%s has %d MiB free", dir, free>>20)
 }

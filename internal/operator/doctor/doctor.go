@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // State is the outcome of a check.
@@ -23,7 +24,7 @@ type State string
 const (
 	OK      State = "ok"
 	Warning State = "warning" // DSV works, or the check cannot tell.
-	Failed  State = "failed"
+	Failed  State = health.FailedCheck
 )
 
 // Check names a subject.
@@ -43,7 +44,7 @@ const (
 	SSH      Check = "ssh"
 )
 
-// Result is one thing that a check has found.
+// Result is one thing that a check has found. The doctors of other machines send it, whatever their release.
 type Result struct {
 	Check  Check  `json:"check"`
 	State  State  `json:"state"`
@@ -76,6 +77,9 @@ func (r Result) advise(format string, a ...any) Result {
 	r.Advice = fmt.Sprintf(format, a...)
 	return r
 }
+
+// as gives r the advice of the finding with which a running node reports the same.
+func (r Result) as(kind *health.Kind) Result { return r.advise("%s", kind.Advice()) }
 
 // probe is a part of an examination that depends on no other.
 type probe func(context.Context) []Result

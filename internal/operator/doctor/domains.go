@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/protocol/placement"
 )
 
@@ -15,7 +16,7 @@ func EvaluateDomains(domains []dsv.Domain, err error) []Result {
 	var results []Result
 	for _, d := range domains {
 		if placement.Unsafe(d) {
-			results = append(results, Domains.warn("%s", placement.Describe(d)).advise("See docs/install/zones.md."))
+			results = append(results, Domains.warn("%s", placement.Describe(d)).as(health.ZoneUnsafe))
 		} else {
 			results = append(results, Domains.ok("%s", placement.Describe(d)))
 		}
@@ -34,8 +35,7 @@ func (n *node) checkDomains(context.Context) []Result {
 	}
 	layout := placement.Layout{Quorum: n.cfg.Quorum, Nodes: nodes, Keepers: n.keepers(), Zones: n.cfg.Zones}
 	if unplaced := layout.Unplaced(); len(unplaced) > 0 {
-		result := Domains.warn("no zone is named for %s", placement.Join(unplaced))
-		return []Result{result.advise("Copy the zones block from cluster.yaml into dsv.yaml.")}
+		return []Result{Domains.warn("no zone is named for %s", placement.Join(unplaced)).as(health.ZonesUnclear)}
 	}
 	if len(nodes) != n.cfg.Quorum.N { // Only CONFIG says which of them hold a partition.
 		return []Result{Domains.ok("all nodes and keepers have a zone: dsvctl status says what happens if one is lost")}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/operator/machine"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // The parts of the result by which IsAboutAbsentKafka knows a broker that does not run. The doctors of earlier releases
@@ -58,4 +59,6 @@ func (r Result) IsAboutOtherMachines() bool {
 }
 
 // WarnsOfExpiry reports whether a result says that a certificate will soon expire.
-func (r Result) WarnsOfExpiry() bool { return r.State == Warning && r.Advice == renewAdvice }
+func (r Result) WarnsOfExpiry() bool {
+	return r.State == Warning && strings.HasSuffix(r.Advice, health.CertificateExpires.Runbook())
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // kafkaTime bounds each question to the brokers.
@@ -64,7 +65,7 @@ func explainKafka(err error) Result {
 		return Kafka.fail("the topic %s is missing", wrong.Missing()).
 			advise("For a new cluster, run dsvctl init without --offline. Otherwise see docs/runbooks/log-lost.md")
 	case ok:
-		return result.advise("See docs/runbooks/kafka-down.md#the-topics-were-changed")
+		return result.as(health.TopicsChanged)
 	case errors.Is(err, commitlog.ErrUnfit):
 		return result.advise("Move the log to another Kafka with dsvctl log move")
 	case errors.Is(err, commitlog.ErrRefused):
@@ -91,7 +92,7 @@ func checkLog(ctx context.Context, log *commitlog.Log) []Result {
 		results = append(results, Kafka.warn("%s", strings.TrimPrefix(err.Error(), "commitlog: ")).advise("See docs/install/managed-kafka.md"))
 	}
 	if behind := log.OutOfSync(); len(behind) > 0 {
-		results = append(results, Kafka.warn("the brokers %v are not in sync", behind).advise(advice))
+		results = append(results, Kafka.warn("the brokers %v are not in sync", behind).as(health.BrokersOutOfSync))
 	}
 	return results
 }

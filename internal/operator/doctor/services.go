@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // serviceProbe checks that systemd can start a process, and does so after a reboot. dataDir may be empty.
@@ -105,8 +106,6 @@ func keeperProbe(m *machine.Machine) probe {
 	}
 }
 
-const renewAdvice = "Run dsvctl certs renew --dir DIR --push: see docs/operate/certificates.md"
-
 // checkExpiry evaluates the first certificate in a file.
 func checkExpiry(path string) Result {
 	ends, err := identity.ReadExpiries(path)
@@ -117,9 +116,9 @@ func checkExpiry(path string) Result {
 	day := end.At.UTC().Format(time.DateOnly)
 	switch {
 	case time.Now().After(end.At):
-		return Files.fail("the certificate of %s expired on %s", end.Subject, day).advise(renewAdvice)
+		return Files.fail("the certificate of %s expired on %s", end.Subject, day).as(health.CertificateExpires)
 	case end.Warning() != "":
-		return Files.warn("the certificate of %s expires on %s", end.Subject, day).advise(renewAdvice)
+		return Files.warn("the certificate of %s expires on %s", end.Subject, day).as(health.CertificateExpires)
 	}
 	return Files.ok("the certificate of %s is valid until %s", end.Subject, day)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/doctor"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // firstWait bounds the wait for a healthy cluster before the first restart. It is long enough for a process that an
@@ -39,7 +40,7 @@ func (p *planner) checkMachines(ctx context.Context) error {
 		return err
 	}
 	slices.SortFunc(reports, func(a, b doctor.Report) int { return strings.Compare(a.Machine, b.Machine) })
-	return p.reportDiagnoses(reports)
+	return p.reportFindings(reports)
 }
 
 func (p *planner) checkMachine(ctx context.Context, t *target) (doctor.Report, error) {
@@ -101,7 +102,7 @@ func (p *planner) checkCluster(ctx context.Context) error {
 	for i := range reports {
 		reports[i].Results = slices.DeleteFunc(reports[i].Results, func(r doctor.Result) bool { return p.renews && r.WarnsOfExpiry() })
 	}
-	return errors.Join(unsettled, p.reportDiagnoses(reports))
+	return errors.Join(unsettled, p.reportFindings(reports))
 }
 
 // startsProcesses reports whether a step before the restarts starts a process, which may need long to catch up.
@@ -109,11 +110,11 @@ func (p *planner) startsProcesses() bool {
 	return len(p.restarted) > 0 || slices.ContainsFunc(p.all(), (*process).IsNew)
 }
 
-// reportDiagnoses prints the doctor's failures and warnings, and fails if there are failures.
-func (u *Update) reportDiagnoses(reports []doctor.Report) error {
-	failures := doctor.Diagnoses(reports, doctor.Failed)
-	for _, d := range slices.Concat(failures, doctor.Diagnoses(reports, doctor.Warning)) {
-		u.Printf("%s", strings.Join(d.Lines(true), "\n"))
+// reportFindings prints the doctor's failures and warnings, and fails if there are failures.
+func (u *Update) reportFindings(reports []doctor.Report) error {
+	failures := doctor.Findings(reports, doctor.Failed)
+	for _, line := range health.Lines(slices.Concat(failures, doctor.Findings(reports, doctor.Warning))) {
+		u.Printf("%s", line)
 	}
 	if len(failures) > 0 {
 		return errors.New("the doctor's checks have failed. Fix the problems listed above, and run this again")

@@ -6,11 +6,11 @@
 package divergence
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // Stance says how a member's copy relates to the log that it reads. Gossip carries the numbers, so they never change.
@@ -33,15 +33,9 @@ type Copy struct {
 	Differing  []dsv.NodeID // the members that have a different digest at the same offset
 }
 
-// Disagreement is one contradiction between the copies.
-type Disagreement struct {
-	Text    string
-	Subject string // the members on both sides, as in dsv.Finding
-}
-
 // Compare returns the most basic disagreement among copies, or nil. Members that merely lag agree, and so do members
 // that all find the log damaged.
-func Compare(copies []Copy) *Disagreement {
+func Compare(copies []Copy) *health.Finding {
 	newest := 0
 	for _, c := range copies {
 		if c.Stance != Unknown {
@@ -82,11 +76,10 @@ func nodesWhere(copies []Copy, match func(Copy) bool) (nodes []dsv.NodeID) {
 	return nodes
 }
 
-func newDisagreement(format string, one, other []dsv.NodeID) *Disagreement {
-	return &Disagreement{
-		Text:    "the nodes disagree about the log: " + fmt.Sprintf(format, Names(one), Names(other)),
-		Subject: Names(slices.Concat(one, other)),
-	}
+// newDisagreement returns a finding whose subject has the members on both sides.
+func newDisagreement(format string, one, other []dsv.NodeID) *health.Finding {
+	f := health.MembersDisagree.Newf("the nodes disagree about the log: "+format, Names(one), Names(other))
+	return f.About(Names(slices.Concat(one, other)), "")
 }
 
 // Names lists nodes as the subject of a finding does.

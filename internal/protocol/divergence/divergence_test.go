@@ -2,7 +2,6 @@ package divergence
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -31,39 +30,8 @@ func TestCompare(t *testing.T) {
 			c.copies[i].Node = dsv.NodeID(fmt.Sprint("n", i+1))
 		}
 		d := Compare(c.copies)
-		if (d == nil) != (c.says == "") || d != nil && !strings.HasSuffix(d.Text, c.says) {
+		if (d == nil) != (c.says == "") || d != nil && !strings.HasSuffix(d.Cause.Error(), c.says) {
 			t.Errorf("%s: got %+v, want %q", name, d, c.says)
 		}
-	}
-}
-
-func TestADisagreementLeadsAndTakesOnlyItsSymptoms(t *testing.T) {
-	findings := []dsv.Finding{
-		{ID: "keeper-down", Severity: dsv.KeyAtRisk, Next: "own"},
-		{ID: "root-key-at-risk", CausedBy: "keeper-down", Next: "own"},
-		{ID: "member-down", Subject: "n3", Severity: dsv.ReadOnly, Next: "own"},
-		{ID: "member-down", Subject: "n4, n5", Severity: dsv.ReadOnly, Next: "own"},
-		{ID: "no-write-quorum", CausedBy: "member-down", Next: "own"},
-		{ID: "log-damaged", Severity: dsv.Degraded, Next: "own"},
-	}
-	if got := AsRootCause(findings); !slices.Equal(got, findings) {
-		t.Errorf("without a disagreement: %+v", got)
-	}
-
-	got := AsRootCause(append(findings, dsv.Finding{ID: ID, Subject: "n1, n2, n4, n5", Severity: dsv.Degraded, Next: Next}))
-	var order []string
-	for _, f := range got {
-		order = append(order, f.ID+"<"+f.CausedBy)
-		if explained := f.ID == ID || f.CausedBy == ID; explained != (f.Next == Next) {
-			t.Errorf("%s has the next step %q", f.ID, f.Next)
-		}
-	}
-	want := []string{ID + "<", "member-down<" + ID, "no-write-quorum<" + ID, "log-damaged<" + ID,
-		"keeper-down<", "root-key-at-risk<keeper-down", "member-down<"}
-	if !slices.Equal(order, want) || got[0].Severity != dsv.ReadOnly || got[6].Subject != "n3" {
-		t.Errorf("got %+v", got)
-	}
-	if again := AsRootCause(got); !slices.Equal(again, got) {
-		t.Errorf("dsvctl would reorder what a node has ordered: %+v", again)
 	}
 }

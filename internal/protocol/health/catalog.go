@@ -1,6 +1,9 @@
 package health
 
-import "github.com/dsvault/dsv/internal/protocol/divergence"
+import "time"
+
+// MaxClockSkew is how far the clocks of two machines may differ without the finding ClockSkew.
+const MaxClockSkew = 10 * time.Second
 
 // The replica of a node has stopped, or cannot apply the log.
 var (
@@ -185,8 +188,6 @@ var (
 	MemberSealed = define("member-sealed", Degraded, "runbooks/node-down", noEffect)
 	// MemberDown means that a member does not answer.
 	MemberDown = define("member-down", Degraded, "runbooks/node-down", noEffect)
-	// MemberSlow means that a member is connected, but has not answered in time.
-	MemberSlow = define("member-slow", Warning, "runbooks/node-lagging", noEffect)
 	// MemberStopping means that a member is draining its connections.
 	MemberStopping = define("member-stopping", Degraded, "runbooks/node-down", noEffect)
 	// MemberDiverged means that a member refuses some or all partitions.
@@ -224,8 +225,10 @@ var (
 // A status finds something wrong with the cluster as a whole.
 var (
 	// MembersDisagree means that the members' copies of the log contradict each other. It comes before all other
-	// findings, and package divergence says which of them it explains.
-	MembersDisagree = define(divergence.ID, Degraded, "runbooks/node-diverged", noEffect)
+	// findings, and disagreement.go says which of them it explains.
+	MembersDisagree = define("members-disagree", Degraded, "runbooks/node-diverged", noEffect)
+	// MembersNotCompared means that members run, but give dsvctl no status to compare with the others.
+	MembersNotCompared = define("members-not-compared", Warning, "runbooks/node-diverged", noEffect)
 	// NoWriteQuorum means that some secrets have fewer than w holders that take writes.
 	NoWriteQuorum = define("no-write-quorum", ReadOnly, "runbooks/node-down", noEffect)
 	// NoReadQuorum means that some secrets have fewer than k holders that answer with a shard.

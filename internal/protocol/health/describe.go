@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/protocol/divergence"
 )
 
 // describe returns findings as the API shows them. A cause has the severity of its worst effect.
@@ -51,7 +50,7 @@ func describe(findings []*Finding, since map[findingKey]time.Time) []dsv.Finding
 		}
 		described = append(described, d)
 	}
-	return divergence.AsRootCause(described)
+	return disagreementFirst(described)
 }
 
 // groupAlike groups the findings that are shown as one. See Finding.About.

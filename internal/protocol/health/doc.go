@@ -14,6 +14,9 @@
 // The status, the console, the metrics and /readyz all show that one assessment, so they cannot disagree. /readyz needs
 // no token, so it leaves out the texts, which can name namespaces.
 //
+// dsvctl uses the same catalog. It adds what it finds by comparing the members with [Amend], gives the doctor's results
+// the advice of their kinds, and prints both with [Lines].
+//
 // # Adding a finding
 //
 // Declare its kind in catalog.go, and give a detector to [Monitor.Register]. The effects of the kind then close

@@ -110,6 +110,9 @@ func (k *Kind) Severity() Severity { return k.severity }
 // Runbook returns the page that tells an operator what to do, as a path from the root of the repository.
 func (k *Kind) Runbook() string { return k.runbook }
 
+// Advice returns the next step and the runbook in one line.
+func (k *Kind) Advice() string { return k.next + " See " + k.runbook }
+
 // Because returns a finding of this kind, or nil if cause is nil. If the kind closes a gate, cause is the
 // error that clients get, so it should be a *dsv.Error.
 func (k *Kind) Because(cause error) *Finding {

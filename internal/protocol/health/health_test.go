@@ -5,11 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/protocol/divergence"
 )
 
 func TestEachKindHasARunbook(t *testing.T) {
@@ -32,14 +30,6 @@ func TestIDsAreWellFormedAndDistinct(t *testing.T) {
 			t.Errorf("two kinds have the id %q", k.ID())
 		}
 		seen[k.ID()] = true
-	}
-}
-
-func TestTheSymptomsOfADisagreementAreKinds(t *testing.T) {
-	for _, id := range divergence.Symptoms {
-		if !slices.ContainsFunc(catalog, func(k *Kind) bool { return k.ID() == id }) {
-			t.Errorf("no kind has the id %q", id)
-		}
 	}
 }
 

@@ -1,7 +1,5 @@
 package health
 
-import "github.com/dsvault/dsv/internal/protocol/divergence"
-
 // CheckDatabaseLogin is the next step for a node that cannot open its database at its start.
 const CheckDatabaseLogin = "Read the database's error in that node's log. " +
 	"Check the node's user and password, the server, and the network to it."
@@ -28,7 +26,10 @@ func init() {
 	setNextStep("Check whether the data disk is mounted before you change anything. If the disk is new, start and unseal the other nodes.", EmptyDisk)
 	setNextStep("Add the node to the cluster with dsvctl member add or dsvctl member replace.", NotMember)
 	setNextStep("Disable the node's service, and keep its disk until dsvctl status says HEALTHY.", MemberRemoved)
-	setNextStep(divergence.Next, MembersDisagree, SettingsDiverged, DigestsDiffer)
+	setNextStep("Keep every disk, and follow the runbook before you rebuild the log. "+
+		"Either side may have the only copy of the newest records: the majority is not necessarily right.",
+		MembersDisagree, SettingsDiverged, DigestsDiffer)
+	setNextStep("Keep every disk. Unless they were stolen, add their addresses to --addr, and ask again.", MembersNotCompared)
 	setNextStep("Set log.brokers to the brokers that the other nodes use. If it has them already, fix the problem that the node's log reports.",
 		ReadsOldLog, LeftBehind)
 	setNextStep("Check this node's connection to Kafka.", TokensStale, LogCutOff)
@@ -49,7 +50,7 @@ func init() {
 		TopicsUnusable, TopicsChanged)
 	setNextStep("Fix the problem that dsvctl status or the node's log reports. The node then switches to the new log.", NewLogUnfollowed)
 	setNextStep("Check again in a minute. If the problem remains, check the load and the network of that node and of Kafka.",
-		Lagging, MemberSlow, MemberUnsure)
+		Lagging, MemberUnsure)
 	setNextStep("Start the brokers that are down, and do not stop any other broker.", BrokersOutOfSync)
 	setNextStep("Free space on that disk or enlarge it, but do not delete any of Kafka's files.", BrokerDiskLow)
 	setNextStep("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)
