@@ -8,7 +8,7 @@ umask 022
 root=$1
 version=$(tools/dist/version.sh debian)
 # By the level, dsvctl install tells whether a cluster can go back to this package.
-level=$(sed -n 's/^const Level = \([0-9]*\)$/\1/p' internal/meta/record.go)
+level=$(sed -n 's/^[[:space:]]*Newest = \([0-9]*\)$/\1/p' internal/format/format.go)
 install -d "$root/DEBIAN"
 install -D -m 0755 -t "$root/usr/bin" "$2/dsvnode" "$2/dsvkeeper" "$2/dsvctl"
 install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
