@@ -123,7 +123,7 @@ func TestDevDirectory(t *testing.T) {
 			bin := release.Tree.Bin(t)
 			restarted, stop := startDev(t, bin, dir)
 			s.endpoints = restarted.endpoints
-			if s.extended && !s.level6 { // The tree's dsvnode dev adds a token that these lack, at a level that has all its verbs.
+			if !s.level6 { // The tree's dsvnode dev adds a token that these releases lack.
 				added := "vault-clients " + tokenID(t, s, "vault-clients")
 				want.Tokens[added] = s.content(t).Tokens[added]
 			}

@@ -9,6 +9,7 @@
 //	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's files; environment variables
 //	metrics_test.go   metric names and labels
 //	dsvctl_test.go    the old dsvctl on new nodes, its exit codes and its JSON
+//	files_test.go     dsv.yaml, the topology and the contexts that each release has written
 //	data_test.go      stores, backups, key files and the directory of `dsvnode dev`
 //	extended_test.go  labels, limits, roles and logins in that data
 //	mounts_test.go    mounts in that data
@@ -20,6 +21,7 @@
 //	trails_test.go    what moves, purges and imports leave in that data
 //	accessors_test.go the accessors that the old nodes gave out
 //	level_test.go     all that once the level is raised; a replay of the old log; backups from both sides of an upgrade
+//	stopped_test.go   the upgrade of an old cluster whose keepers keep running
 //	audit_test.go     audit logs
 //	migrate_test.go   the import from release.Legacy
 //	legacy_test.go    directories of release.Legacy, which are refused and left untouched

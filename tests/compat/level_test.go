@@ -9,9 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/format"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -72,6 +75,7 @@ func (old *oldCluster) raiseLevel(t *testing.T, checks []check) {
 	if old.release == release.Latest() {
 		t.Run("the old dsvctl", old.useOldDsvctl)
 	}
+	t.Run("the replay has left the same rows", old.compareDigests)
 }
 
 // replayLog gives the last node an empty disk. Nodes send each other no state, so it must read every record that the
@@ -93,6 +97,42 @@ func (old *oldCluster) replayLog(t *testing.T) {
 	}
 	if diff := want.diff(s.readContent(t, old.Endpoint(last))); diff != "" {
 		t.Errorf("the replay gives other content (-kept +replayed):\n%s", diff)
+	}
+}
+
+// compareDigests checks that the replay has left exactly the rows that the release wrote into the other stores, also
+// those that no request shows. A node tells the digest of its rows only at every 256th offset, so this first fills each
+// partition up to the next one.
+func (old *oldCluster) compareDigests(t *testing.T) {
+	const digestEvery = 256
+	c := old.site.client(t, old.Layout().Token(), old.Endpoint(0))
+	partitions := old.awaitSync(t)[0].Partitions
+	var writes errgroup.Group
+	for _, partition := range partitions {
+		var filler dsv.Path
+		for n := 0; n == 0 || meta.PartitionOf(filler.NS, len(partitions)) != partition.Partition; n++ {
+			var err error
+			filler, err = dsv.ParsePath(fmt.Sprint("filler/", n), "KEY")
+			must(t, err)
+		}
+		writes.Go(func() error {
+			for i := range digestEvery - partition.Applied%digestEvery {
+				if _, err := c.Put(t.Context(), filler, dsv.SecretOf(fmt.Append(nil, i)), nil); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	must(t, writes.Wait())
+
+	statuses := old.awaitSync(t)
+	for _, status := range statuses {
+		for i, got := range status.Partitions {
+			if want := statuses[0].Partitions[i]; got.Digest == "" || got.Digest != want.Digest {
+				t.Errorf("%s has %+v, and %s %+v", status.Node, got, statuses[0].Node, want)
+			}
+		}
 	}
 }
 
