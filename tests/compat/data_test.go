@@ -15,8 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keys/custodian"
+	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/tests/compat/release"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -194,7 +194,7 @@ func (old *oldCluster) settle(t *testing.T) []string {
 				return err
 			}
 			self := status.Members[0]
-			if status.State != dsv.Healthy || self.Holes > 0 || self.Lag > 0 {
+			if !health.IsSound(status) || self.Holes > 0 || self.Lag > 0 {
 				return fmt.Errorf("%s is %s (%q): %+v", status.Node, status.State, status.Why, self)
 			}
 			if old.onDriver(i) && self.Store != old.driver {

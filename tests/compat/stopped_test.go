@@ -37,6 +37,9 @@ func TestStoppedUpgrade(t *testing.T) {
 			if refused == r.HasLevel7() {
 				t.Errorf("a write at level %d gives: %v", r.Level, err)
 			}
+			if state := old.awaitSync(t)[0].State; (state == dsv.ReadOnly) != refused {
+				t.Errorf("at level %d, the cluster is %s", r.Level, state)
+			}
 			s.mustCtl(t, bin, "token", "revoke", tokenID(t, s, "first-active"))
 			eventually(t, func() error {
 				if err := written.read(t, s, written.activeToken); dsv.KindOf(err) != dsv.KindUnauthenticated {

@@ -244,7 +244,7 @@ func (r *report) upgradeFindings() []*health.Finding {
 	}
 	switch active := format.Level(r.st.Level); {
 	case active != 0 && active.CheckWritable() != nil:
-		found = append(found, health.LevelBehind.Because(active.CheckWritable()))
+		found = append(found, health.LevelTooOld.Because(active.CheckWritable()))
 	case !active.Includes(format.Level(level)):
 		found = append(found, health.LevelBehind.Newf("all nodes support format level %d, and the cluster uses level %d: "+
 			"when you are sure that you will not roll back, run dsvctl log upgrade",

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // AwaitHealthy asks the nodes with the token in tokenFile until the cluster is healthy, and says how to reach it.
@@ -26,8 +27,8 @@ func AwaitHealthy(ctx context.Context, r *setup.Directory, tokenFile string, pri
 		switch {
 		case dsv.KindOf(err) == dsv.KindInvalid:
 			return err
-		case err == nil && status.State == dsv.Healthy:
-			printf("The cluster is HEALTHY. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s",
+		case err == nil && health.IsSound(status):
+			printf("The cluster is %s. To use it:\n  export DSV_ADDR=%s DSV_CA=%s DSV_TOKEN_FILE=%s", strings.ToUpper(status.State),
 				setup.ShellWord(strings.Join(r.Endpoints(), ",")), setup.ShellWord(files.CACert()), setup.ShellWord(tokenFile))
 			return nil
 		case err == nil:

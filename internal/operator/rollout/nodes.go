@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/operator/membership"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // pollInterval is the time between two questions to a node or a machine.
@@ -60,7 +61,7 @@ func AskNodes(ctx context.Context, d *setup.Directory, tokenFile string) Views {
 // CheckHealthy fails unless every node answers, and calls the cluster healthy.
 func (vs Views) CheckHealthy() error {
 	for _, v := range vs {
-		if v.Err == nil && v.State != dsv.Healthy {
+		if v.Err == nil && !health.IsSound(v.Status) {
 			return fmt.Errorf("the cluster is %s: %s", strings.ToUpper(v.State), strings.Join(v.Why[:min(len(v.Why), 1)], ""))
 		}
 	}

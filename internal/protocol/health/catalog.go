@@ -249,6 +249,8 @@ var (
 	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
 	// LevelBehind means that all members understand a higher format level than the active one.
 	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
+	// LevelTooOld means that the active format level is below the lowest one at which this release takes writes.
+	LevelTooOld = define("level-too-old", ReadOnly, "operate/upgrade-older", noEffect)
 	// BackupOld means that no recent set of backups can be restored, or that a backup job fails.
 	BackupOld = define("backup-old", Warning, "operate/backups", noEffect)
 	// NoSpareBackup means that a restore would need every one of the recent backups.

@@ -18,6 +18,15 @@ func isOf(f dsv.Finding, kinds []*Kind) bool {
 	return slices.ContainsFunc(kinds, func(k *Kind) bool { return k.id == f.ID })
 }
 
+// IsSound reports whether a cluster is healthy, or lacks only the higher level that ends an upgrade from an old release.
+func IsSound(st dsv.Status) bool {
+	isFault := func(f dsv.Finding) bool {
+		isHarmless := f.Severity == Notice.name() || f.Severity == Warning.name()
+		return !isHarmless && f.ID != LevelTooOld.id
+	}
+	return st.State == dsv.Healthy || Contains(st.Findings, LevelTooOld) && !slices.ContainsFunc(st.Findings, isFault)
+}
+
 // Amend adds to a node's status what was found outside that node: a warning, or an alarm, which also ends the state
 // healthy. It does nothing if f is nil.
 func Amend(st *dsv.Status, f *Finding) {

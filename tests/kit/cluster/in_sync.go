@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/protocol/health"
 )
 
 // CheckInSync returns the status of each node, or an error unless all are healthy and at rest: they have nothing
@@ -18,7 +19,7 @@ func CheckInSync(ctx context.Context, nodes []*client.Client) ([]dsv.Status, err
 			return nil, fmt.Errorf("node %d: %w", i+1, err)
 		}
 		all = append(all, s)
-		if self := SelfStatus(s); s.State != dsv.Healthy || !self.Whole || self.Staged != 0 || self.Holes != 0 {
+		if self := SelfStatus(s); !health.IsSound(s) || !self.Whole || self.Staged != 0 || self.Holes != 0 {
 			return nil, fmt.Errorf("%s has %d staged writes and %d holes, and says %s %q %q", s.Node, self.Staged, self.Holes, s.State, s.Why, s.Alarms)
 		}
 		for p, at := range s.Partitions {
