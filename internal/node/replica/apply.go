@@ -200,6 +200,7 @@ func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 			}
 		}
 	}
+	// The latches keep a PREPARE from being staged beside its decision, where it would stay although it is decided (I6).
 	defer a.shards.latch.lock(latched...)()
 	out, err := a.applyInStoreTxn(ctx, records)
 	if err != nil {
@@ -239,6 +240,8 @@ func (a *applier) applyInStoreTxn(ctx context.Context, records []entry) (*batchE
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
 		}
 	}
+	// This writes the new offsets into the transaction that has the effects. So a crash neither skips a record nor
+	// applies one twice (I1).
 	if err := machines.Flush(); err != nil {
 		return nil, err
 	}
