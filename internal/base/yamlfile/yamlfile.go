@@ -92,14 +92,15 @@ func Documents(text []byte) ([]*yaml.Node, error) {
 	return roots, nil
 }
 
-var version12 = lazy.Regexp(`(?m)^%YAML[ \t]+1\.2\b`)
+// version12 matches the directive only before a document, since a line of a quoted text may look the same.
+var version12 = lazy.Regexp(`(?m)((?:\A|^\.\.\.\s*\n)(?:(?:[ \t]*#.*|%TAG.*|[ \t\r]*)\n)*%YAML[ \t]+)1\.2\b`)
 
 // asVersion11 changes a directive that the parser refuses. The versions do not differ in the text of a scalar.
 func asVersion11(text []byte) []byte {
 	if !bytes.Contains(text, []byte("%YAML")) {
 		return text
 	}
-	return version12().ReplaceAllLiteral(text, []byte("%YAML 1.1"))
+	return version12().ReplaceAll(text, []byte("${1}1.1"))
 }
 
 // Marshal writes YAML for people to read and edit: indented by two spaces, and without folding long lines.
@@ -118,6 +119,9 @@ type measurer struct {
 	anchored map[*yaml.Node]*extent // nil while the node is being measured
 	budget   int                    // values that aliases may still add
 }
+
+// anchorName is narrower than the library's rule, which would take the first word of the password &k9$x Lm2 for an anchor.
+var anchorName = lazy.Regexp(`^[\w-]+$`)
 
 func (m *measurer) measure(n *yaml.Node, level int) (extent, error) {
 	e := extent{values: 1, depth: 1}
@@ -138,6 +142,9 @@ func (m *measurer) measure(n *yaml.Node, level int) (extent, error) {
 		return e, &Error{Line: n.Line, Cause: tooDeep}
 	}
 	if n.Anchor != "" {
+		if !anchorName().MatchString(n.Anchor) {
+			return e, &Error{Line: n.Line, Cause: "a value that begins with & lacks quotes"}
+		}
 		m.anchored[n] = nil
 	}
 	for _, child := range n.Content {

@@ -186,3 +186,16 @@ func FuzzUnmarshal(f *testing.F) {
 		}
 	})
 }
+
+func TestNoValueIsChanged(t *testing.T) {
+	for _, text := range []string{"a: &k9$x Lm2\n", "a: &k9:x Lm2\n"} {
+		if _, err := Document([]byte(text)); !strings.Contains(fmt.Sprint(err), "lacks quotes") || strings.Contains(err.Error(), "k9") {
+			t.Errorf("%q gives %v", text, err)
+		}
+	}
+	const document = "%YAML 1.2\n---\n'x\n%YAML 1.2'\n...\n"
+	roots, err := Documents([]byte("# comment\n\n" + document + document))
+	if err != nil || len(roots) != 2 || roots[0].Value != "x %YAML 1.2" || roots[1].Value != "x %YAML 1.2" {
+		t.Errorf("got %v, %v", roots, err)
+	}
+}
