@@ -126,7 +126,7 @@ var isVersion = regexp.MustCompile(`^[\w.+:~-]{1,100}$`).MatchString
 func levelOf(fields map[string]string) (format.Level, error) {
 	level, err := strconv.ParseUint(fields["DSV-Level"], 10, 32)
 	if err != nil {
-		return 0, errors.New("it states no format level, as before release 0.6, so install it by hand: see docs/operate/upgrade-older.md")
+		return 0, errors.New("it states no format level, as before release 0.6, so install it by hand: see docs/operate/upgrade-older.md#go-back")
 	}
 	return format.Level(level), nil
 }
@@ -135,19 +135,32 @@ var errDamaged = errors.New("it is not a Debian package, or is cut short or dama
 
 // readControl returns the fields of a package's control file. The library's errors quote the file, so none is passed on.
 func readControl(file *io.SectionReader) (map[string]string, error) {
+	if !isWhole(file) {
+		return nil, errDamaged
+	}
 	archive, err := deb.Load(file, "")
 	if err != nil {
 		return nil, errDamaged
 	}
 	defer archive.Close()
-	// The library does not notice that the last member is cut short.
-	var end int64
-	for _, member := range archive.ArContent {
-		_, offset, size := member.Data.Outer()
-		end = max(end, offset+size+size%2) // Each member is padded to an even size.
-	}
-	if end != file.Size() {
-		return nil, errDamaged
-	}
 	return archive.Control.Values, nil
+}
+
+// isWhole reports whether the members of an archive fill it exactly. The library does not notice that the last one is
+// cut short, and never ends if one has a negative size.
+func isWhole(file *io.SectionReader) bool {
+	members, err := deb.LoadAr(file)
+	if err != nil {
+		return false
+	}
+	for {
+		member, err := members.Next()
+		if err != nil || member.Size < 0 {
+			return false
+		}
+		_, offset, _ := member.Data.Outer()
+		if end := offset + member.Size + member.Size%2; end >= file.Size() { // Each member is padded to an even size.
+			return end == file.Size()
+		}
+	}
 }

@@ -69,4 +69,10 @@ func TestReadRefuses(t *testing.T) {
 			t.Errorf("the first %d of %d bytes passed for a package", size, len(whole))
 		}
 	}
+
+	const sizeOfFirstMember = 56 // The offset of that field.
+	copy(whole[sizeOfFirstMember:], "-60")
+	if _, err := readControl(io.NewSectionReader(bytes.NewReader(whole), 0, int64(len(whole)))); err == nil {
+		t.Error("a negative size passed")
+	}
 }
