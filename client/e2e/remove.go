@@ -98,7 +98,7 @@ func (r remover) CheckPurge(ctx context.Context, p dsv.Path) error {
 	}
 	verbs := r.rights[p]
 	if isVisible := verbs.Has(auth.List) || verbs.Has(auth.History); !isVisible || !verbs.Has(auth.Destroy) {
-		return dsv.E(dsv.KindDenied, dsv.CodeDenied, "that needs a token with the destroy and list rights there")
+		return request.ErrHiddenRecord
 	}
 	// A lock that this query cannot show is enforced by the holders anyway.
 	var limits dsv.NamespaceLimits

@@ -191,6 +191,9 @@ func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue
 	if err := new(request.WriteOf(p)).CheckExpiries(); err != nil {
 		return err
 	}
+	if err := h.server.secrets.checkEndToEndRemove(ctx, h.session, p); err != nil {
+		return err
+	}
 	return h.server.clock.CheckWriteTime(ctx, p)
 }
 

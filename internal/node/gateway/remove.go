@@ -6,6 +6,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
 	"github.com/dsvault/dsv/internal/protocol/request"
@@ -37,6 +38,20 @@ func (sec *Secrets) checkRemove(ctx context.Context, s *Session, ns dsv.Namespac
 	return request.CheckRemove(ctx, remover{secrets: sec, session: s}, ns, ops)
 }
 
+var removals = map[metapb.OpKind]dsv.OpKind{metapb.OpKind_PURGE: dsv.OpPurge, metapb.OpKind_DESTROY: dsv.OpDestroy}
+
+// checkEndToEndRemove refuses an end-to-end client's write if it would leave a password in a rotation record. The client
+// purges the record itself, but cannot know of one that its token may not see.
+func (sec *Secrets) checkEndToEndRemove(ctx context.Context, s *Session, p *meta.Prepare) error {
+	var ops []dsv.Op
+	for i, op := range p.Msg.GetOps() {
+		if kind, removes := removals[op.GetKind()]; removes && op.GetOptions().GetMovedTo() == nil {
+			ops = append(ops, dsv.Op{Kind: kind, Key: p.Keys[i], SyncMark: op.GetOptions().GetSyncMark()})
+		}
+	}
+	return sec.checkRemove(ctx, s, p.NS, ops)
+}
+
 // remover is a gateway's [request.Remover]. It sees the labels of every secret, whatever the caller's rights.
 type remover struct {
 	secrets   *Secrets
@@ -59,6 +74,9 @@ func (r remover) Describe(_ context.Context, path dsv.Path) (request.Description
 func (r remover) CheckPurge(_ context.Context, path dsv.Path) error {
 	if err := r.session.Authorize(OnSecret(auth.Destroy, path)); err != nil {
 		return err
+	}
+	if r.session.Caller.EndToEnd && !r.session.Can(OnSecret(auth.List, path)) && !r.session.Can(OnSecret(auth.History, path)) {
+		return request.ErrHiddenRecord
 	}
 	return r.secrets.db.CheckUnlocked(path.NS)
 }

@@ -27,6 +27,9 @@ type Description struct {
 	Labels dsv.Labels
 }
 
+// ErrHiddenRecord is the obstacle to the purge of a rotation record that an end-to-end client cannot see or destroy.
+var ErrHiddenRecord = dsv.E(dsv.KindDenied, dsv.CodeDenied, "that needs a token with the destroy and list rights there")
+
 // IsRemoval reports whether op removes values for good, so that its transaction must go through [Remove].
 func IsRemoval(op dsv.Op) bool { return op.Kind == dsv.OpPurge || op.Kind == dsv.OpDestroy }
 
@@ -120,6 +123,7 @@ func findRecord(ctx context.Context, r Remover, secret dsv.Path) (s rotatedSecre
 		return s, false, err
 	}
 	if record.Hidden {
+		// The holders see every record, and refuse the write if this guess misses one.
 		return s, own.Labels.Get(attachment.RotationRecordLabel) != "", nil
 	}
 	// Only the record's own label counts, or whoever may label a secret could have another one purged.

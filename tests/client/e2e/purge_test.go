@@ -2,9 +2,11 @@ package e2e_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
 
@@ -82,4 +84,21 @@ func TestAPurgeLeavesWhatIsNotAttached(t *testing.T) {
 	if _, err := c.Head(ctx, other, nil); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestHoldersRefuseToLeaveARecordThatTheClientCannotSee(t *testing.T) {
+	ctx, c := t.Context(), endToEnd(t)
+	secret, record := rotated(t, c, fresh("safe"), attachment.DefaultRoot)
+	login := must(c.CreateChild(ctx, dsv.ChildRequest{Life: time.Hour, Verbs: []string{"destroy"}}))
+	blind := pinned(t, client.Config{Token: login.Token}, e2e.Transport{})
+	_, err := blind.Purge(ctx, secret, nil)
+	wantError(t, err, dsv.CodeDenied, "must be purged with it")
+	_, err = blind.Destroy(ctx, secret, []uint64{1}, nil)
+	wantError(t, err, dsv.CodeExists, "would keep the passwords")
+	must(c.Get(ctx, secret, nil))
+	must(c.Head(ctx, record, nil))
+
+	other := in(secret.NS, "OTHER")
+	must(c.Put(ctx, other, text("v"), nil))
+	must(blind.Purge(ctx, other, nil))
 }
