@@ -19,8 +19,9 @@ type EndToEndLogin struct {
 
 // Login returns the login steps for an end-to-end client that has no token yet.
 func (e *EndToEnd) Login(d *EndToEndRequest, address string) (EndToEndLogin, error) {
-	d.ConfigSum = e.partitions.Config().Sum
-	return EndToEndLogin{e, e.loginService.EndToEnd(d.Key, address)}, e.health.CanAuthenticate()
+	conf := e.partitions.Config()
+	d.ConfigSum = conf.Sum
+	return EndToEndLogin{e, e.loginService.EndToEnd(d.Key, address)}, cmp.Or(e.health.CanAuthenticate(), conf.Level.CheckWritable())
 }
 
 // Keys is [login.EndToEnd.Keys].

@@ -14,6 +14,9 @@ import (
 // Child returns what the client needs to make a child of its token.
 func (h EndToEndSession) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err error) {
 	h.session.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
+	if err := h.server.partitions.Config().Level.CheckWritable(); err != nil {
+		return terms, err
+	}
 	if terms.Narrowing, err = h.session.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
 		return terms, err
 	}
