@@ -22,25 +22,30 @@
 //
 // # The way of a request
 //
-// Other packages serve the requests. A write passes these steps:
+// Other packages serve the requests: new.go builds the API, and openGateway in unseal.go the parts behind it.
+// A write passes these steps:
 //
 //   - api authenticates and authorizes the HTTP request, and api/v1's call.write takes it.
-//   - gateway's Secrets.Write carries it out. The node that has received a request is called its gateway.
-//   - txn's Runner.Run splits the value into shards, and runs the two-phase commit.
-//   - peer's Peers.Prepare sends each holder its shards. A holder is a node that stores shards of the secret.
-//   - holder authorizes the caller again there, and its Holder.Prepare decides whether the write is staged.
-//   - replica is a node's copy of the data. Its Stager.Stage stores the shards, and signs for them.
+//   - gateway's Secrets.Write checks it, and Secrets.transact carries it out. The node that has received a request is
+//     called its gateway.
+//   - txn's Runner.Run splits the value into shards. Then group.run takes over on another goroutine, and runs the
+//     two-phase commit for one write or several.
+//   - peer's Peers.Prepare, or PrepareGroup for several writes, sends each holder its shards. A holder is a node that
+//     stores shards of the secret.
+//   - holder's Holder.AuthorizePrepare checks the caller again there, and Holder.Prepare decides whether to stage.
+//   - replica is a node's copy of the data. Its Stager.Stage has storePrepares write the shards, and signs for them.
 //   - commitlog appends the COMMIT that txn makes of those signatures to Kafka, and delivers it to every node.
-//   - replica's applier has the state machine in meta decide the COMMIT, and wakes txn at the gateway.
+//   - replica's applyInStoreTxn has the state machine in meta decide the COMMIT, and publish wakes txn at the gateway.
 //
-// Both steps of the replica end in a store.Txn, which by default is that of store/badger.
+// Both steps of the replica end in a store.Txn, which by default is that of store/badger. datadir_store.go opens it.
 //
 // A read usually appends nothing to the log. It passes these steps:
 //
 //   - api/v1's call.get takes the request, after the pipeline of api.
 //   - gateway's Secrets.Get looks the version up in this node's replica, and Secrets.read has the holders confirm it.
 //   - peer's Gathering asks the holders, where the request arrives in Peers.Serve.
-//   - holder's Holder.Fetch authorizes the caller again, and records the shard in the audit log.
+//   - holder's Holder.Fetch authorizes the caller again, and records the shard in the audit log. The gateway's own
+//     shard comes from Holder.FetchOwn.
 //   - replica's Shards.Fetch reads the shard and what is staged, on one snapshot of the store.
 //   - shard verifies k shards at the gateway, and combines them into the value.
 //

@@ -2,7 +2,8 @@
 // it authenticates the caller of each request by a proof, checks the caller's rights by its own copy of the settings,
 // and records each shard in its audit log before the shard leaves.
 //
-// Package peer brings the requests of other nodes, and package gateway those of end-to-end clients. The rows of the
+// Package peer brings the requests of other nodes, and package gateway those of end-to-end clients. For these and
+// for its own reads, this node's gateway has checked the caller already: see FetchOwn and FetchEndToEnd. The rows of the
 // shards are in package replica, which stores and reads what this package has allowed.
 //
 //	authenticate.go  who the caller is
