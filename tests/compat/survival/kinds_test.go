@@ -58,7 +58,7 @@ func TestEveryKindHasALine(t *testing.T) {
 	declared["row "+datastore.IndexRows] = true
 	// Many rows exist only for a moment, so a store would not show them all.
 	declared.addRows(t, "m", `(?m)^\s*(?:const )?kind[A-Z]\w*\s*= '(.)'`, "meta")
-	declared.addRows(t, "", `"(r[a-z]{1,2})"`, "state", "control")
+	declared.addRows(t, "", `"(r[a-z]{1,2})"`, "store/state", "access/control")
 
 	declared.requireLines(t, "the code")
 	for _, l := range lines {
