@@ -10,6 +10,8 @@ QUICK := ./cmd/dsvctl ./tests/integration ./internal/operator/... ./internal/nod
 	./internal/store/badger ./client/... ./cmd/... ./internal/... ./deploy/... .
 # `make test-suites` has all other packages, and the tests that call long.Slow.
 SUITES = ./tests/sim ./tests/security/secrecy $(filter-out $(shell go list -find $(QUICK)),$(shell go list -find ./...))
+# The first run of that target has had the slow tests of SUITES already.
+SLOW = $(filter-out $(SUITES),$(shell go list -find $$(tests/kit/long/slow.sh packages)))
 # More than two packages share each core, since many tests wait. `make lint` runs go vet, so go test need not.
 GOTEST := go test -vet=off -p $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN) + 2)))
 FUZZTIME ?= 10000x
@@ -72,7 +74,7 @@ test: ## the quick tests of every package, and the main job on real processes; P
 test-suites: ## the slow tests, and the other suites that need nothing but Go: simulation, secrecy and more
 	@slow=$$(tests/kit/long/slow.sh pattern) || exit; failed=0; \
 	tests/kit/gotest.sh '$(SUITES)' $(TESTFLAGS) || failed=1; \
-	DSV_TEST_SLOW=$$slow tests/kit/gotest.sh "$$(tests/kit/long/slow.sh packages)" -run "$$slow" $(TESTFLAGS) && exit $$failed
+	DSV_TEST_SLOW=$$slow tests/kit/gotest.sh '$(SLOW)' -run "$$slow" $(TESTFLAGS) && exit $$failed
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck
