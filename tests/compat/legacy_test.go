@@ -61,9 +61,10 @@ func TestLegacyDirectories(t *testing.T) {
 func expectRefusals(t *testing.T, dir string) {
 	t.Helper()
 	bin := release.Tree.Bin(t)
-	operatorKey := filepath.Join(t.TempDir(), "new", "operator-1.key")
-	newInit := exec.Command(filepath.Join(bin, "dsvctl"), "init", "--offline", "--dir", filepath.Dir(operatorKey),
-		"--file", filepath.Join(dir, "cluster.yaml"))
+	newDir := filepath.Join(t.TempDir(), "new")
+	newInit := exec.Command(filepath.Join(bin, "dsvctl"), "init", "--offline", "--dir", newDir, "--cluster", "new",
+		"--nodes", "n1=127.0.0.1,n2=127.0.0.2,n3=127.0.0.3,n4=127.0.0.4,n5=127.0.0.5",
+		"--keepers", "k1=127.0.1.1,k2=127.0.1.2,k3=127.0.1.3", "--brokers", "127.0.0.1:1")
 	_, err := run(newInit, "")
 	must(t, err)
 
@@ -75,15 +76,15 @@ func expectRefusals(t *testing.T, dir string) {
 		"dsvnode bootstrap --config OLD/nodes/n1/dsv.yaml",
 		"dsvnode broker --plaintext --data-dir OLD/broker-data",
 		"dsvctl init --dir OLD",
-		"dsvctl init --dir OLD --offline --file OLD/cluster.yaml",
+		"dsvctl init --dir OLD --offline --file NEW/cluster.yaml",
 		"dsvctl certs renew --dir OLD",
 		"dsvctl people set 2/3 --dir OLD",
-		"dsvctl log rebuild --yes --dir OLD --with KEY",
-		"dsvctl member remove n5 --yes --dir OLD --with KEY",
+		"dsvctl log rebuild --yes --dir OLD --with NEW/operator-1.key",
+		"dsvctl member remove n5 --yes --dir OLD --with NEW/operator-1.key",
 	} {
 		words := strings.Fields(command)
 		for i, word := range words {
-			words[i] = strings.NewReplacer("OLD", dir, "KEY", operatorKey).Replace(word)
+			words[i] = strings.NewReplacer("OLD", dir, "NEW", newDir).Replace(word)
 		}
 		uses = append(uses, func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)

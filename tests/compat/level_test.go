@@ -165,6 +165,9 @@ func (old *oldCluster) expectBackupWarning(t *testing.T) {
 	s := old.site
 	eventually(t, func() error {
 		out, err := s.ctl(t, bin, "", "status")
+		if !old.release.HasLevel7() && strings.HasPrefix(out, "READ-ONLY") {
+			err = nil // That state has an exit code of its own.
+		}
 		warns := strings.Contains(out, "Upgrade dsvctl everywhere, including the backup jobs")
 		if err == nil && warns != (old.release.Level < format.Newest) {
 			err = fmt.Errorf("at level %d of %d, status names the backup jobs: %v\n%s", old.release.Level, format.Newest, warns, out)

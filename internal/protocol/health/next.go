@@ -105,7 +105,7 @@ func init() {
 	setNextStep("Upgrade the remaining nodes, one at a time.", VersionsDiffer)
 	setNextStep("Upgrade dsvctl everywhere, including the backup jobs. When you are sure that you will not roll back, "+
 		"run dsvctl log upgrade.", LevelBehind)
-	setNextStep("Run dsvctl log upgrade.", LevelTooOld)
+	setNextStep("Upgrade dsvctl everywhere, including the backup jobs, and run dsvctl log upgrade.", LevelTooOld)
 	setNextStep("List the affected secrets with dsvctl secret list --stolen, and give them new values.", SecretsExposed)
 	setNextStep("Check again in a minute.", ExposureUncounted)
 	setNextStep("Find out why the backup jobs fail: run journalctl -u 'dsv-backup*' on their machines, or read the CronJob's log. "+
