@@ -49,7 +49,11 @@ func (sec *Secrets) checkEndToEndRemove(ctx context.Context, s *Session, p *meta
 			ops = append(ops, dsv.Op{Kind: kind, Key: p.Keys[i], SyncMark: op.GetOptions().GetSyncMark()})
 		}
 	}
-	return sec.checkRemove(ctx, s, p.NS, ops)
+	err := sec.checkRemove(ctx, s, p.NS, ops)
+	if dsv.KindOf(err) == dsv.KindConflict { // A client takes a conflict for one of its transaction id, and tries again.
+		return dsv.E(dsv.KindUnprocessable, dsv.CodeOf(err), dsv.AsError(err).Detail)
+	}
+	return err
 }
 
 // remover is a gateway's [request.Remover]. It sees the labels of every secret, whatever the caller's rights.
