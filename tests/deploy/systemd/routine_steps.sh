@@ -148,3 +148,36 @@ let_certificates_expire() {
 	follow operate/certificates.md Renew
 	settle
 }
+
+# install_old_release installs release 0.5, whose dsvctl brings no packages to the machines.
+install_old_release() {
+	local host
+	apt-get install -qq -y ./previous/dsv.deb >/dev/null
+	for host in vault{1..5}; do
+		scp -q previous/dsv.deb "$host:"
+		on "$host" 'apt-get install -qq -y ./dsv.deb' >/dev/null
+	done
+	for host in vault{1..3}; do
+		scp -q previous/dsv-kafka.deb "$host:"
+		on "$host" 'apt-get install -qq -y ./dsv-kafka.deb' >/dev/null
+	done
+	bash -exc "$(commands install/README.md '1. Create the cluster' | sed '/--backups/d' | sed '$s/\\$//')" >/dev/null
+	dsvctl install --dir prod >/dev/null
+	follow install/README.md '3. Use it'
+}
+
+upgrade_while_stopped() {
+	local host
+	follow operate/upgrade.md '1. Upgrade dsvctl' >/dev/null
+	restarts '' refused 'too old to be upgraded while it runs' follow operate/upgrade-older.md 'With packages' 2
+	for host in vault{1..5}; do
+		ssh "$host" "$(commands operate/upgrade-older.md 'With packages')"
+	done
+	follow operate/upgrade-older.md 'With packages' 2
+	have_version dsv.deb
+	keepers_run /usr/bin/dsvkeeper
+	follow operate/upgrade-older.md 'Stop once'
+	settle
+	dsvctl status >status.txt
+	[ "$(grep -c 'dsvctl log upgrade' status.txt)" = 0 ]
+}

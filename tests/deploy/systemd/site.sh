@@ -82,10 +82,10 @@ make_workstation() {
 	cat "$@" >"$home/steps.sh"
 }
 
-# add_previous_release gives the workstation the two packages of the newest release, in the folder previous.
+# add_previous_release [NAME] gives the workstation the two packages of a release, or of the newest, in the folder previous.
 add_previous_release() {
 	local source=$PWD/.build/releases/packaged commit
-	commit=$(grep -o 'Level: .* commit: "[0-9a-f]*' tests/compat/release/release.go | tail -n 1 | cut -d '"' -f 2)
+	commit=$(grep -o "Name: \"${1:-.*}\", Level: .* commit: \"[0-9a-f]*" tests/compat/release/release.go | tail -n 1 | cut -d '"' -f 4)
 	[ -d "$source" ] || git clone --quiet --shared --no-checkout . "$source"
 	git -C "$source" checkout --quiet "$commit"
 	mkdir "$home/previous"

@@ -4,7 +4,7 @@
 # The default installation of site.sh lives through its worst days, under load and with the commands of the manual.
 # The days are functions of this file, and the files *_steps.sh have what the operator does on them.
 # If the first day is the upgrade, the cluster begins with the release before. The rollback needs that, and ends
-# by raising the format level.
+# by raising the format level. With the day stopped_upgrade, which must be the only one, it begins with release 0.5.
 #
 # Each machine writes to an ext4 of its own on a loop device, which a power cut shuts down. So it loses what it has
 # not synced.
@@ -76,6 +76,8 @@ upgrade() {
 	play upgrade
 	play add_backups
 }
+
+stopped_upgrade() { play upgrade_while_stopped; }
 
 rollback() {
 	play survive_bad_package
@@ -175,19 +177,23 @@ lost_directory() { play lose_directory; }
 make_system
 make_switch
 make_workstation tests/deploy/systemd/{dead_machine,routine,worst_days,backups,directory}_steps.sh
-add_previous_release
+if [ "$days" = stopped_upgrade ]; then
+	add_previous_release 0.5
+else
+	add_previous_release
+fi
 for name in "${machines[@]}"; do
 	new_disk "$name"
 	add_machine "$name" "${name#vault}"
 done
 for name in workstation "${machines[@]}"; do boot "$name"; done
 
-if [[ $days == upgrade* ]]; then
-	play install_previous_release
-else
-	play install_cluster
-fi
-play await_backups
+case $days in
+stopped_upgrade) play install_old_release ;;
+upgrade*) play install_previous_release ;;
+*) play install_cluster ;;
+esac
+[ "$days" = stopped_upgrade ] || play await_backups # That release installs no backup jobs.
 play follow_checklist
 play start_load
 for day in $days; do
