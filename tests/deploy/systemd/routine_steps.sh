@@ -178,6 +178,5 @@ upgrade_while_stopped() {
 	keepers_run /usr/bin/dsvkeeper
 	follow operate/upgrade-older.md 'Stop once'
 	settle
-	dsvctl status >status.txt
-	[ "$(grep -c 'dsvctl log upgrade' status.txt)" = 0 ]
+	within 60 status_says ' level 9'
 }
