@@ -26,7 +26,7 @@ type Status struct {
 	Why      []string `json:"why"`
 	Quorum
 	Reachable  int               `json:"reachable"` // unsealed members that answer, this node included
-	Margin     int               `json:"margin"`    // how many more members may be lost before a secret cannot be read
+	Margin     int               `json:"margin"`    // how many more machines may be lost before a secret cannot be read
 	Members    []MemberStatus    `json:"members"`
 	Keepers    []KeeperStatus    `json:"keepers"`
 	Log        LogStatus         `json:"log"`
@@ -43,9 +43,13 @@ type Status struct {
 
 	Protected Protected `json:"protected,omitempty"`
 
-	// WriteMargin is how many more members may be lost before a secret cannot be written. It is negative while writes
-	// fail, and nil from a node of release 0.4 or earlier.
+	// WriteMargin is how many more machines may be lost, with their brokers, before a secret cannot be written. It is
+	// negative while writes fail, and nil from a node of release 0.4 or earlier.
 	WriteMargin *int `json:"write_margin,omitempty"`
+
+	// UnsealMargin is how many more machines may be lost, with their keepers, before the node that answered needs the
+	// key custodians to start. It is negative if it needs them now, and nil from a node of release 0.6 or earlier.
+	UnsealMargin *int `json:"unseal_margin,omitempty"`
 }
 
 // BackupStatus describes the backups that dsvctl backup has stored. Nodes cannot see whether the files still exist.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/base/pace"
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
@@ -36,6 +37,7 @@ type producer struct {
 	cl           *kgo.Client
 	firstOffset  int64  // as Log.FirstOffset
 	requestCheck func() // called when producing a record has failed
+	acks         pace.Meter
 
 	mu      sync.Mutex
 	pending list.List // of *pendingRecord, in the order of Append
@@ -139,6 +141,7 @@ func (p *producer) complete(at *list.Element, offset int64, err error) {
 	}
 	if err == nil {
 		p.acked++
+		p.acks.Done(w.since)
 		p.lastAck, p.refused = time.Now(), 0
 	} else if !errors.Is(err, kerr.MessageTooLarge) {
 		p.lastRefusal, p.refused = time.Now(), p.refused+1
@@ -192,6 +195,9 @@ func (l *Log) Down() bool {
 // their disks are full. It becomes true once a record has waited for blockedAfter, and false when that record is
 // acknowledged.
 func (l *Log) Blocked(p dsv.Partition) bool { return l.hasWaited(p, blockedAfter) }
+
+// Slow reports whether Kafka has lately taken about a second or more to acknowledge each record.
+func (l *Log) Slow() bool { return l.producer.acks.Slow() }
 
 // InDoubt reports whether the leader of p shows the first signs of a failure, before it counts as Unresponsive or
 // Blocked. A log that is merely idle is not in doubt.

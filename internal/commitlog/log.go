@@ -39,6 +39,7 @@ type Log struct {
 	reliances     atomic.Value // see Reliances
 	requests      atomic.Value // see knownRequests
 	disks         atomic.Value // see Disks
+	contacts      atomic.Value // see Contacts
 	decompressor  decompressor
 	breaker       *breaker
 	health        health
@@ -123,6 +124,7 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 	}
 	if slices.ContainsFunc(st.replicas, func(set ReplicaSet) bool { return set.Size() > 1 }) {
 		l.work.Go(l.watchReplicas)
+		l.work.Go(func() { l.watchContacts(st.replicas) })
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ const restartBrokers = "Run dsvctl certs push --dir DIR, which restarts the brok
 // withoutKafka lists what a node finds when it cannot connect to a broker.
 var withoutKafka = []*health.Kind{
 	health.LogDown, health.LogUnreached, health.LogCutOff, health.LogThroughPeers, health.BrokersOutOfSync,
+	health.BrokerDown,
 }
 
 // certificateExpiries returns when certificates expire: those of this node, and those that other processes have
@@ -48,7 +49,7 @@ func expiryFindings(expiries []identity.Expiry, ownExpired bool) []*health.Findi
 		case e.Role == identity.RoleBroker:
 			f = f.Explaining(withoutKafka...)
 		case e.Role == identity.RoleNode && ownExpired:
-			f = f.Explaining(withoutKafka...).Explaining(health.MemberDown)
+			f = f.Explaining(withoutKafka...).Explaining(health.MemberDown, health.MachineDown, health.MachineCutOff)
 		}
 		return f.About(e.Owner(), "the certificates of %s expired on "+date)
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/protocol/placement"
 	"github.com/dsvault/dsv/internal/protocol/wire"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // describe completes the Info that the replica reports to other nodes with what the rest of this node knows.
@@ -61,8 +62,15 @@ func (n *Node) describe(info *wire.Info) {
 		return
 	}
 	info.Unreadable = o.repair.Unreadable()
+	info.View = o.status.View()
 	// A node that is in contact with too few others does not know what it lacks, so it must also be current.
 	info.InSync = info.InSync && o.rep.Freshness.Current() && n.mayReportInSync()
+}
+
+// diskSlow reports whether the store is on this node's own disk, and that disk is far too slow.
+func (o *openedParts) diskSlow() bool {
+	onDisk, ok := o.store.(*badger.Store)
+	return ok && onDisk.Slow()
 }
 
 // addWarning makes the status of other nodes, of any version, show a finding for the sender of info. The cause must be
@@ -117,7 +125,7 @@ func (p nodeView) Certificates() []dsv.Certificate {
 func (p nodeView) Self() dsv.MemberStatus {
 	var info wire.Info
 	p.n.describe(&info)
-	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software(), RootKey: p.n.key.id()}
+	m := dsv.MemberStatus{Node: p.n.cfg.Node.ID, Addr: p.n.cfg.Self().API, Software: version.Software(), RootKey: p.n.key.id()}
 	peer.SetStatus(&m, &info)
 	return m
 }

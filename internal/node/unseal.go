@@ -237,6 +237,7 @@ func (n *Node) openGateway(o *openedParts) {
 		Inspector:  o.rep.Inspector,
 		Peers:      n.peers,
 		NodeView:   nodeView{n},
+		DiskSlow:   o.diskSlow,
 		Timeout:    n.cfg.API.RequestTimeout,
 	})
 	o.gateway = gateway.New(gateway.Config{

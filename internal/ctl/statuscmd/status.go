@@ -32,7 +32,7 @@ func New(a *cmdutil.App) *cobra.Command {
 		Use: "status", Short: "Show whether the cluster is healthy, and what to do if not", Args: cmdutil.Args(0, 0),
 		Long: `Show the state of the cluster as one node sees it. Each finding has its cause,
 its effects, the next step and a runbook. What is unknown shows as "?". The
-margin is the number of nodes that can still fail before a secret becomes
+margin is the number of machines that can still fail before a secret becomes
 unreadable.
 
 All other nodes that this machine reaches are asked too. If they disagree
@@ -62,7 +62,7 @@ Exit codes:
 		},
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every 2 seconds until Ctrl-C; in a pipe, print only when something changes")
-	cmd.Flags().Uint16Var(&margin, "require-margin", 0, "also fail if the cluster can lose fewer than `N` more nodes")
+	cmd.Flags().Uint16Var(&margin, "require-margin", 0, "also fail if the cluster can lose fewer than `N` more machines")
 	return cmd
 }
 
@@ -153,23 +153,28 @@ func memberRow(w io.Writer, s dsv.Status, m dsv.MemberStatus) {
 		output.FormatCount(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), output.FormatTime(m.LastSeen), cmp.Or(m.Software, "?"), m.Addr)
 }
 
-// marginsText gives the margins of reads and of writes in words. Nodes of release 0.4 or earlier report only the first.
+// marginsText gives the margins in words. Earlier releases count nodes and not machines, and report fewer margins.
 func marginsText(s dsv.Status) string {
-	reads := "reads " + marginText(s.Margin)
-	if s.WriteMargin == nil {
-		return reads
+	failure := "more machine failure"
+	if s.UnsealMargin == nil {
+		failure = "more node failure"
 	}
-	return reads + ", writes " + marginText(*s.WriteMargin)
-}
-
-func marginText(margin int) string {
-	switch {
-	case margin > 0:
-		return "survive " + output.Pluralize(margin, "more node failure")
-	case margin == 0:
-		return "stop if one more node fails"
+	texts := []string{"reads fail"}
+	if s.Margin >= 0 {
+		texts[0] = "reads survive " + output.Pluralize(s.Margin, failure)
 	}
-	return "fail"
+	add := func(margin *int, what, failing string) {
+		switch {
+		case margin == nil:
+		case *margin < 0:
+			texts = append(texts, failing)
+		default:
+			texts = append(texts, fmt.Sprint(what, " ", *margin))
+		}
+	}
+	add(s.WriteMargin, "writes", "writes fail")
+	add(s.UnsealMargin, "unsealing", "unsealing needs the key custodians")
+	return strings.Join(texts, ", ")
 }
 
 // logLine sums up the log and this node's partitions.

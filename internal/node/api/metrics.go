@@ -47,7 +47,7 @@ func addClusterMetrics(add metrics.Add, st dsv.Status) {
 		labels := map[string]string{"state": state}
 		add("dsv_cluster_state", "1 for the state that dsvctl status shows at this node.", value, labels)
 	}
-	add("dsv_cluster_margin", "How many more members may be lost before a secret cannot be read.",
+	add("dsv_cluster_margin", "How many more machines may be lost before a secret cannot be read.",
 		float64(st.Margin), nil)
 	for _, d := range st.Domains {
 		addDomainMetrics(add, d)

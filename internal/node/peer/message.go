@@ -215,8 +215,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 		m.Zone = i.Zone
 	}
 	for p, at := range i.Partitions[:max(len(i.Partitions)-1, 0)] { // the last is the control topic
-		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.PartitionStatuses.
-		if i.Refusing || at.Lost || noVote {
+		if i.Refusing || HasStopped(at) {
 			m.Stopped = append(m.Stopped, dsv.Partition(p))
 		}
 	}
@@ -227,8 +226,14 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 		m.State = "diskless"
 	}
 	if i.Warning != "" {
-		m.MustRun = []string{fmt.Sprintf("it reports: %#q", i.Warning)}
+		m.MustRun = []string{fmt.Sprintf("%s reports: %#q", m.Node, i.Warning)}
 	}
+}
+
+// HasStopped reports whether a member says that it no longer reads a partition.
+func HasStopped(at *wire.PartitionStatus) bool {
+	noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.PartitionStatuses.
+	return at.Lost || noVote
 }
 
 // IsLagging reports whether a holder has refused a request because it, or the sender, is behind the log.

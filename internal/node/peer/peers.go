@@ -157,6 +157,9 @@ func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	p.pool.Go(to, kindAbort, wire.Marshal(&wire.Abort{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // abandoned at once
 }
 
+// MaxViewed is how many processes a wire.View may name, so that it fits into the response to Info.
+const MaxViewed = 128
+
 // Info asks another member for the state of its replica.
 func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	resp, err := p.pool.Call(ctx, to, kindInfo, nil)
@@ -164,7 +167,10 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, err
 	}
 	info, elements := new(wire.Info), 2*p.local.Load().Partitions.Count()+1 // each has less than 1 KiB
-	if len(resp) > maxSmallResponse+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
+	if len(resp) > maxSmallResponse+elements<<10 || wire.Unmarshal(resp, info, elements+MaxViewed) != nil {
+		return nil, errMessage
+	}
+	if len(info.Partitions)+len(info.HolderChanges) > elements {
 		return nil, errMessage
 	}
 	p.missingShards.Store(to, !info.InSync)

@@ -90,11 +90,14 @@ func (in *Inspector) Info() *wire.Info {
 		InSync:          in.freshness.InSync(),
 		HolderChanges:   in.holderChanges.report(),
 		Partitions:      in.sync.PartitionStatuses(),
-		Stalled:         in.health.Has(health.StallsWrites),
 		Refusing:        in.health.Has(health.ClosesAuthenticate),
 		Level:           format.Newest,
 		Clock:           time.Now().Unix(),
 		SettingsStopped: in.partitions.control.stopped(),
+	}
+	if f := in.health.Find(health.StallsWrites); f != nil {
+		info.Stalled = true
+		info.StalledBy = f.Kind.ID()
 	}
 	if !info.Stalled && in.freshness.throughPeers() {
 		info.Stalled = true // See Stalled.

@@ -75,8 +75,8 @@ func (b brokerMap) neededAt(addr string) string {
 		neededNow := lost > 0 && len(set.InSync)-lost < set.Needed
 		neededAlways := set.Size()-lost < set.Needed
 		if neededNow && !neededAlways {
-			return fmt.Sprintf("its machine runs Kafka broker %d, which writes need until the brokers with the ids %v are in sync",
-				set.InSync[slices.IndexFunc(set.InSync, isThere)].ID, set.OutOfSync)
+			return fmt.Sprintf("%s runs Kafka broker %d, which writes need until the brokers with the ids %v answer and are in sync",
+				hostOf(addr), set.InSync[slices.IndexFunc(set.InSync, isThere)].ID, set.OutOfSync)
 		}
 	}
 	return ""

@@ -29,16 +29,11 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 		r.add(health.LogClockAhead.Newf("a broker has dated the log %v ahead of the nodes' clocks. If that exceeds a minute, "+
 			"the nodes refuse requests that depend on the time, such as expiries and rollbacks", lead.Round(time.Second)))
 	}
-	if r.effort > fromMemory && r.hasBacklog(ctx, ends) {
-		r.add(health.Lagging.Newf("this node is behind in reading the log, Kafka is slow, or a topic is gone, " +
-			"so writes and revocations wait. Ask again in ten seconds"))
+	if r.effort > fromMemory {
+		r.add(r.backlog(ctx, ends))
 	}
 	if wrong := r.inspectTopics(ctx); wrong != "" {
 		r.add(health.TopicsChanged.Because(errors.New(wrong)))
-	}
-	if ids := log.OutOfSync(); len(ids) > 0 {
-		r.add(health.BrokersOutOfSync.Newf("the Kafka brokers with the ids %v are down or out of sync. "+
-			"Writes may stop if one more fails, so do not stop another broker now", ids))
 	}
 
 	r.st.Log.Disks = log.Disks()
@@ -91,9 +86,9 @@ func (r *report) fetchEndOffsets(ctx context.Context) map[dsv.Partition]int64 {
 	return r.Log.Ends(ctx)
 }
 
-// hasBacklog reports whether this node needs more than a quarter of the request timeout to apply the log up to ends. It
-// also returns true if an end is unknown.
-func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) bool {
+// backlog returns a finding if this node needs more than a quarter of the request timeout to apply the log up to ends,
+// or if an end is unknown.
+func (r *report) backlog(ctx context.Context, ends map[dsv.Partition]int64) *health.Finding {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout/4)
 	defer cancel()
 	for _, p := range r.Log.Partitions() {
@@ -102,14 +97,15 @@ func (r *report) hasBacklog(ctx context.Context, ends map[dsv.Partition]int64) b
 		}
 		end, known := ends[p]
 		if !known {
-			return true
+			return health.Lagging.Newf("Kafka does not say in time where the log ends, so this node may be behind").
+				WithNext("Check again in a minute. If the problem remains, check the load and the disks of the brokers.")
 		}
 		err := r.Partitions.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
 		if errors.Is(err, context.DeadlineExceeded) {
-			return true
+			return health.Lagging.Newf("this node is behind in reading the log, so its writes and revocations wait")
 		}
 	}
-	return false
+	return nil
 }
 
 // inspectTopics returns what is wrong with the topics now, or was when Kafka last answered in time.

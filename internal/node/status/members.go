@@ -27,7 +27,7 @@ const (
 // infoTimeout is how long the members have to respond. It is enough for a distant node.
 const infoTimeout = 450 * time.Millisecond
 
-// addMembers adds self, the other members and the keepers, and computes the margins.
+// addMembers adds self, the other members and the keepers.
 func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 	others := r.NodeView.Members()
 	r.st.Software = self.Software
@@ -47,38 +47,9 @@ func (r *report) addMembers(ctx context.Context, self dsv.MemberStatus) {
 				"finished. If dsvctl member was interrupted, run it again", m.Node))
 		}
 	}
-	r.st.Margin = r.margin()
-	r.st.WriteMargin = new(r.writeMargin())
 	r.addLayout()
 	r.add(memoryWarning(r.st.Members))
 	r.addBackups(answers)
-}
-
-// margin returns how many more holders of some secret may fail before it cannot be read.
-//
-// A positive margin counts only members that are in sync. It turns negative only for members that are known to lack
-// shards: those that are mostly empty or have shards that cannot be repaired. Any other missing shard counts only if at
-// most k holders respond, since it can be repaired otherwise.
-func (r *report) margin() int {
-	k := r.st.K
-	repairable := r.minHolders(r.responds) > k
-	usable := r.minHolders(func(m dsv.MemberStatus) bool {
-		hasShards := !mostlyEmpty(m) && m.Unreadable <= 0 && (repairable || m.Holes <= 0)
-		return r.servesReaders(m) && hasShards
-	})
-	inSync := r.minHolders(func(m dsv.MemberStatus) bool { return r.servesReaders(m) && m.Whole })
-	return max(inSync-k, min(0, usable-k))
-}
-
-// writeMargin returns how many more holders of some secret may fail before it cannot be written. A member that pulls
-// the log from its peers does not add to the margin, because it may stall together with any one of them.
-func (r *report) writeMargin() int {
-	spare := r.minHolders(r.takesWrites) - r.st.W
-	if !r.logWorks() || r.Health.Has(health.LogClosed) {
-		return min(spare, -1)
-	}
-	independent := r.minHolders(func(m dsv.MemberStatus) bool { return r.takesWrites(m) && !r.pullsFromPeers(m) })
-	return max(independent-r.st.W, min(0, spare))
 }
 
 // queryMembers asks the other members for the state of their replicas, and updates their entries. A member that does
@@ -96,7 +67,7 @@ func (r *report) queryMembers(ctx context.Context, members []dsv.MemberStatus, a
 		case dsv.CodeOf(errs[i]) == dsv.CodeSealed:
 			m.Sealed = true
 		case r.Peers.Reachable(m.Node):
-			m.MustRun = []string{"it did not say in time whether it could start again: ask once more"}
+			m.MustRun = []string{fmt.Sprintf("%s did not say in time whether it could start again: ask once more", m.Node)}
 		}
 	}
 	return answers

@@ -9,8 +9,8 @@ import (
 )
 
 // setMustRun lists for each member why it must keep running: without it, some secret would have fewer than w holders
-// that have their shard and take writes; the log needs a broker on its machine; or the member might not start again.
-// The reasons name no runbooks, since the findings of the status do.
+// that have their shard and take writes; the log needs a broker on its machine, or another node a keeper there; or the
+// member might not start again. The reasons name no runbooks, since the findings of the status do.
 func (r *report) setMustRun(brokers brokerMap) {
 	unfit := map[dsv.NodeID]string{}
 	for _, m := range r.st.Members {
@@ -24,14 +24,17 @@ func (r *report) setMustRun(brokers brokerMap) {
 		m := &r.st.Members[i]
 		reasons := r.neededForQuorum(m.Node, unfit)
 		if r.neededForReads(*m) {
-			reasons = append(reasons, "reads need it while other nodes cannot write their audit logs")
+			reasons = append(reasons, fmt.Sprintf("reads need %s while other nodes cannot write their audit logs", m.Node))
 		}
 		if needed := brokers.neededAt(m.Addr); needed != "" {
 			reasons = append(reasons, needed)
 		}
 		reasons = append(reasons, m.MustRun...) // These are the reasons that the member itself reports.
 		if m.KeyAtRisk {
-			reasons = append(reasons, "too few keepers hold a share of its root key: it might not start again without the key custodians")
+			reasons = append(reasons, fmt.Sprintf("too few keepers hold a share of the root key of %s: "+
+				"it might not start again without the key custodians", m.Node))
+		} else {
+			reasons = append(reasons, r.neededKeepers(r.nodeOf(*m).machine())...)
 		}
 		m.MustRun = append(reasons, hazards...)
 	}
@@ -46,6 +49,8 @@ func (r *report) unfitForWrites(m dsv.MemberStatus) string {
 		return fmt.Sprintf("%s is stopping", m.Node)
 	case m.State == stateDiskless:
 		return fmt.Sprintf("%s is diskless", m.Node)
+	case r.isCutOff(r.nodeOf(m)):
+		return fmt.Sprintf("%s has no connection to some other nodes", m.Node)
 	case r.pullsFromPeers(m):
 		return fmt.Sprintf("%s cannot read from Kafka, and depends on the other nodes to keep up", m.Node)
 	case !m.Whole:
@@ -85,6 +90,18 @@ func (r *report) neededForReads(m dsv.MemberStatus) bool {
 		return false
 	}
 	return r.minHolders(func(other dsv.MemberStatus) bool { return other.Node != m.Node && r.servesReaders(other) }) < r.st.K
+}
+
+// neededKeepers returns why a machine must run for its keepers: some node reaches one there, and has none to spare.
+func (r *report) neededKeepers(machine string) (reasons []string) {
+	for _, keeper := range r.survey.on(machine) {
+		needs := func(m dsv.MemberStatus) bool { return m.KeyAtRisk && !r.survey.misses(r.nodeOf(m), keeper) }
+		if i := slices.IndexFunc(r.st.Members, needs); keeper.role == roleKeeper && i >= 0 {
+			reasons = append(reasons, fmt.Sprintf("%s runs %s, without which %s would need the key custodians to start",
+				machine, keeper.name(), r.st.Members[i].Node))
+		}
+	}
+	return reasons
 }
 
 // startHazards returns what could keep any node that starts now from catching up.

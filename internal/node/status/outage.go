@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -41,9 +42,31 @@ func withOutage(f *health.Finding, o commitlog.Outage) *health.Finding {
 	return f.Kind.Newf("%w: %s%s", f.Cause, seen.text, strings.Join(o.Brokers, ", ")).WithNext(seen.next)
 }
 
-// logDown returns the finding about a log that is down.
-func logDown(o commitlog.Outage) *health.Finding {
-	return withOutage(health.LogDown.Because(replica.ErrLogDown), o)
+// logDown returns the finding about a log that is down. ledBy names its leaders.
+func logDown(o commitlog.Outage, ledBy string) *health.Finding {
+	f := withOutage(health.LogDown.Because(replica.ErrLogDown), o)
+	if o.Cause != commitlog.TakesNoRecords {
+		return f
+	}
+	return f.Kind.Newf("%w%s", f.Cause, ledBy).WithNext(outages[o.Cause].next)
+}
+
+// brokerDown returns the finding about a broker that the given nodes do not reach. If Kafka counts it as in sync
+// although it is silent, the broker runs and its port is blocked.
+func brokerDown(b commitlog.BrokerContact, nodes string, inSync bool) *health.Finding {
+	name := fmt.Sprint("Kafka broker ", b.ID)
+	if b.Addr != "" {
+		name += " at " + b.Addr
+	}
+	switch {
+	case b.Silence.OfBroker() && b.Silence != commitlog.BrokerUnresponsive && b.Addr != "":
+		seen := outages[b.Silence]
+		return health.BrokerDown.Newf("broker %d is out of reach: %s%s", b.ID, seen.text, b.Addr).WithNext(seen.next)
+	case inSync:
+		return health.BrokerDown.Newf("%s does not answer %s, although Kafka counts it as running", name, nodes).
+			WithNext("Open the broker's port in the firewall of that machine. If writes keep failing, stop that broker and no other.")
+	}
+	return health.BrokerDown.Newf("%s does not answer %s", name, nodes)
 }
 
 // throughPeers returns the finding about a member that pulls the log from its peers, with the cause that it reports.

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
-// Config configures a Reporter. All fields are required.
+// Config configures a Reporter. All fields but DiskSlow are required.
 type Config struct {
 	// These are parts of the node's replica.
 	Member     replica.Member
@@ -31,6 +31,7 @@ type Config struct {
 
 	Peers    *peer.Peers
 	NodeView NodeView
+	DiskSlow func() bool   // reports whether this node's disk takes far too long for each write
 	Timeout  time.Duration // of one request; the waits of a report together stay below it
 }
 
@@ -83,7 +84,7 @@ func (rp *Reporter) Report(ctx context.Context) (dsv.Status, error) {
 func (rp *Reporter) report(ctx context.Context, e effort) (dsv.Status, error) {
 	began := time.Now()
 	r := rp.collect(ctx, e)
-	brokers := newBrokerMap(r.Log.Replicas(), &r.st)
+	brokers := newBrokerMap(r.usableReplicas(), &r.st)
 	r.setMustRun(brokers)
 	r.setDomains(brokers)
 	r.st.Alarms = health.Messages(r.alarms)
@@ -132,6 +133,9 @@ func (rp *Reporter) collect(ctx context.Context, e effort) *report {
 	r.cutOffFromKafka = rp.cfg.Health.Has(health.LogThroughPeers, health.LogCutOff)
 	r.addMembers(ctx, self)
 	r.addDisagreement()
+	r.addSurvey()
+	r.diagnose()
+	r.setMargins()
 	r.setState()
 	if e == countExposed {
 		r.add(rp.exposure.findings()...)
@@ -153,10 +157,14 @@ type report struct {
 	localInfo       *wire.Info                // what this node's replica reports
 	cutOffFromKafka bool                      // other holders read Kafka, and this node does not
 	memberInfos     map[dsv.NodeID]*wire.Info // the responses of the other members
-	reasons         []*health.Finding         // These explain the state, together with the alarms.
-	alarms          []*health.Finding         // These affect the state.
-	warnings        []*health.Finding         // These do not affect the state.
-	longLived       []*health.Finding         // These warnings may be intended and last for days or years, so they would hide new ones.
+	contacts        []commitlog.BrokerContact
+	survey          survey
+	oneHost         bool              // all nodes have the same host
+	cutOffMachine   string            // the machine that some others do not reach, or ""
+	reasons         []*health.Finding // These explain the state, together with the alarms.
+	alarms          []*health.Finding // These affect the state.
+	warnings        []*health.Finding // These do not affect the state.
+	longLived       []*health.Finding // These warnings may be intended and last for days or years, so they would hide new ones.
 }
 
 func (r *report) findings() []*health.Finding {

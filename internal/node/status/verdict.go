@@ -22,7 +22,7 @@ func (r *report) setState() {
 	}
 	r.add(r.unreadable())
 	reasons = slices.Concat(reasons, r.keeperFindings(), r.disagreements(), r.upgradeFindings())
-	r.reasons = slices.Concat(reasons, r.quorumFindings())
+	r.reasons = slices.Concat(r.reasons, reasons, r.quorumFindings())
 	reasons = slices.Concat(r.reasons, r.alarms)
 
 	worst := health.Notice
@@ -137,22 +137,20 @@ func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
 			health.VersionTooOld.Newf("its version of DSV is too old for level %d", r.st.Level))
 	case r.stalled(m) && replica.TooFullToApply(m.DiskFree, m.DiskFloor):
 		return health.DiskFull.Newf("the disk of %s is full: it applies no changes, and refuses all callers after a change of access", m.Node)
-	case other && m.Stopped != nil:
+	case other && r.hasDiverged(m):
 		return health.MemberDiverged.Newf("%s cannot serve some or all secrets, since it cannot follow the log: for the cause, "+
 			"see its own log output or https://%s/readyz?verbose", m.Node, m.Addr)
+	case other && m.Stopped != nil:
+		return r.stalledMember(m)
 	case r.unjoined(m):
 		return health.MemberUnjoined.Newf("%s did not stop cleanly, and cannot take part in strict reads or writes until "+
 			"it has reached Kafka", m.Node)
 	case r.stalled(m) && !diskFull(m):
-		return health.MemberStalled.Newf("%s takes no writes: it cannot follow the log, its disk hangs, "+
-			"or nodes that are down must first confirm a new disk or member", m.Node)
+		return r.stalledMember(m)
 	case m.Holes > 0:
 		return r.missingShards(m)
-	case !m.Whole && (!r.logWorks() || r.pullsFromPeers(m)):
-		return health.MemberUnsure.Newf("%s cannot tell yet whether it has all its shards: it is waiting for the Kafka log", m.Node)
 	case !m.Whole:
-		return health.MemberUnsure.Newf("%s is still reading the log or checking its disk, is slow to answer, "+
-			"or has found that a part of the log is damaged or differs from what the other nodes have read", m.Node)
+		return r.unsureMember(m)
 	}
 	return nil
 }
@@ -263,7 +261,7 @@ func (r *report) quorumFindings() []*health.Finding {
 		found = append(found, r.attributeToUnjoined(f, r.st.W-writable))
 	}
 	if !r.logWorks() {
-		found = append(found, logDown(r.Log.Outage()))
+		found = append(found, logDown(r.Log.Outage(), r.ledBy()))
 	}
 	if r.st.Margin < 0 {
 		f := health.NoReadQuorum.Newf("for some secrets only %d nodes answer with a shard, and reads need %d", r.st.Margin+r.st.K, r.st.K)

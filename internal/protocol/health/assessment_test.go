@@ -63,8 +63,8 @@ func TestCauseComesFirstAndOnce(t *testing.T) {
 		got = append(got, fmt.Sprintf("%s|%s|%s", f.Text, f.Severity, f.CausedBy))
 	}
 	want := []string{
-		"k3 is off|key-at-risk|", "keys of n1, n2|key-at-risk|keeper-down",
 		"n4, n5 do not answer|read-only|", "no writes|read-only|member-down",
+		"k3 is off|key-at-risk|", "keys of n1, n2|key-at-risk|keeper-down",
 		"old|warning|",
 	}
 	if !slices.Equal(got, want) {

@@ -176,10 +176,26 @@ var (
 	TopicsChanged = define("topics-changed", Degraded, "runbooks/kafka-down", noEffect)
 	// BrokersOutOfSync means that some brokers are off, or lack records.
 	BrokersOutOfSync = define("brokers-out-of-sync", Warning, "runbooks/kafka-down", noEffect)
+	// BrokerDown means that the nodes do not reach one of several brokers.
+	BrokerDown = define("broker-down", Warning, "runbooks/kafka-down", noEffect)
+	// LogSlow means that Kafka takes so long to acknowledge records that writes may fail.
+	LogSlow = define("log-slow", Degraded, "runbooks/kafka-down", noEffect)
 	// BrokerDiskLow means that little space is left on the disk of a broker.
 	BrokerDiskLow = define("broker-disk-low", Warning, "runbooks/disk-full", noEffect)
 	// LogClockAhead means that the log has records that are dated in the future.
 	LogClockAhead = define("log-clock-ahead", Warning, "runbooks/clock-skew", noEffect)
+)
+
+// The views of all members show a machine or a link to be at fault.
+var (
+	// MachineDown means that no process of a machine answers, and that it has several.
+	MachineDown = define("machine-down", Degraded, "runbooks/node-down", noEffect)
+	// MachineCutOff means that a machine runs, but has no connection to several others.
+	MachineCutOff = define("machine-cut-off", Degraded, "runbooks/node-down", noEffect)
+	// LinkDown means that two machines run, but that a connection between them fails.
+	LinkDown = define("link-down", Warning, "runbooks/node-down", noEffect)
+	// DiskSlow means that the disk of a node hangs, or takes about a second or more for each write.
+	DiskSlow = define("disk-slow", Warning, "runbooks/disk-damaged", noEffect)
 )
 
 // A status finds something wrong with one member.
@@ -190,7 +206,7 @@ var (
 	MemberDown = define("member-down", Degraded, "runbooks/node-down", noEffect)
 	// MemberStopping means that a member is draining its connections.
 	MemberStopping = define("member-stopping", Degraded, "runbooks/node-down", noEffect)
-	// MemberDiverged means that a member refuses some or all partitions.
+	// MemberDiverged means that a member has stopped reading some or all partitions, or reads an earlier log.
 	MemberDiverged = define("member-diverged", Degraded, "runbooks/node-diverged", noEffect)
 	// MemberStalled means that a member acknowledges no writes.
 	MemberStalled = define("member-stalled", Degraded, "runbooks/node-lagging", noEffect)

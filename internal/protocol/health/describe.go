@@ -12,38 +12,29 @@ import (
 
 // describe returns findings as the API shows them. A cause has the severity of its worst effect.
 func describe(findings []*Finding, since map[findingKey]time.Time) []dsv.Finding {
-	present := map[*Kind]*Finding{}
-	for _, f := range findings {
-		present[f.Kind] = f
-	}
-	for _, f := range findings {
-		for _, k := range f.explains {
-			if effect := present[k]; effect != nil {
-				present[k] = effect.DueTo(f.Kind)
-			}
-		}
-	}
+	roots := map[*Finding]*Kind{}
 	worst := map[*Kind]Severity{} // by root cause
-	for k := range present {
-		root := rootCause(k, present)
-		worst[root] = max(worst[root], k.severity)
+	for _, f := range findings {
+		root := rootCause(f, findings).Kind
+		roots[f] = root
+		worst[root] = max(worst[root], f.Kind.severity)
 	}
-	rank := func(k *Kind) int { // among the findings with one root cause
-		if rootCause(k, present) == k {
+	rank := func(f *Finding) int { // among the findings with one root cause
+		if roots[f] == f.Kind {
 			return int(Unavailable) + 1
 		}
-		return int(k.severity)
+		return int(f.Kind.severity)
 	}
-	groups := groupAlike(findings)
+	groups := groupAlike(findings, roots)
 	slices.SortStableFunc(groups, func(x, y []*Finding) int {
-		a, b := rootCause(x[0].Kind, present), rootCause(y[0].Kind, present)
-		return cmp.Or(cmp.Compare(worst[b], worst[a]), cmp.Compare(a.id, b.id), rank(y[0].Kind)-rank(x[0].Kind))
+		a, b := roots[x[0]], roots[y[0]]
+		return cmp.Or(cmp.Compare(worst[b], worst[a]), cmp.Compare(a.id, b.id), rank(y[0])-rank(x[0]))
 	})
 
 	var described []dsv.Finding
 	for _, group := range groups {
 		d := describeGroup(group, since)
-		if root := rootCause(group[0].Kind, present); root == group[0].Kind {
+		if root := roots[group[0]]; root == group[0].Kind {
 			d.Severity = worst[root].name()
 		} else {
 			d.CausedBy = root.id
@@ -53,10 +44,12 @@ func describe(findings []*Finding, since map[findingKey]time.Time) []dsv.Finding
 	return disagreementFirst(described)
 }
 
-// groupAlike groups the findings that are shown as one. See Finding.About.
-func groupAlike(findings []*Finding) (groups [][]*Finding) {
+// groupAlike groups the findings that are shown as one, which needs the same root cause. See Finding.About.
+func groupAlike(findings []*Finding, roots map[*Finding]*Kind) (groups [][]*Finding) {
 	for _, f := range findings {
-		i := slices.IndexFunc(groups, func(g []*Finding) bool { return g[0].Kind == f.Kind && g[0].plural == f.plural })
+		i := slices.IndexFunc(groups, func(g []*Finding) bool {
+			return g[0].Kind == f.Kind && g[0].plural == f.plural && roots[g[0]] == roots[f]
+		})
 		if i < 0 || f.plural == "" {
 			groups = append(groups, []*Finding{f})
 		} else {

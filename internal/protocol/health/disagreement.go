@@ -14,11 +14,11 @@ var absences = []*Kind{MemberDown, MemberSealed}
 // symptoms are what any disagreement explains. Their own next steps would take one side.
 var symptoms = []*Kind{
 	MemberDiverged, MemberStalled, MemberUnjoined, MemberUnsure, DigestsDiffer, LogDamaged,
-	LogCutOff, TopicsGone, TopicsMissing, NoWriteQuorum, NoReadQuorum,
+	LogCutOff, TopicsGone, TopicsMissing, NoWriteQuorum, NoReadQuorum, MachineCutOff, LinkDown,
 }
 
 // severities lists the severities of an alarm, the worst last.
-var severities = []string{dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable}
+var severities = []string{dsv.Degraded, dsv.KeyAtRisk, dsv.ReadOnly, dsv.Unavailable}
 
 // disagreementFirst moves the finding MembersDisagree, if there is one, to the front, and marks its symptoms as caused
 // by it. Both the argument and the result are in the order of dsv.Status.Findings.

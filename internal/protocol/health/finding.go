@@ -16,8 +16,8 @@ const (
 	Notice      Severity = iota // Nothing is harmed, but an operator has something to finish.
 	Warning                     // Nothing is harmed yet.
 	Degraded                    // The cluster serves, with less redundancy than it should have.
-	ReadOnly                    // Some or all writes fail.
 	KeyAtRisk                   // One more restart may leave a node sealed.
+	ReadOnly                    // Some or all writes fail.
 	Unavailable                 // Some or all reads fail.
 )
 
@@ -137,13 +137,25 @@ type Finding struct {
 	next     string
 	alarm    bool
 	dueTo    *Kind
-	explains []*Kind
+	explains []explained
+}
+
+// explained selects the findings of one kind: those about one subject, or all if that is empty.
+type explained struct {
+	kind    *Kind
+	subject string
 }
 
 // Explaining returns a copy of f that is the cause of all findings of the given kinds. It is the counterpart of DueTo,
 // for a cause that is found apart from its effects.
-func (f Finding) Explaining(effects ...*Kind) *Finding {
-	f.explains = slices.Concat(f.explains, effects)
+func (f Finding) Explaining(effects ...*Kind) *Finding { return f.ExplainingAbout("", effects...) }
+
+// ExplainingAbout is Explaining for the findings about one subject.
+func (f Finding) ExplainingAbout(subject string, effects ...*Kind) *Finding {
+	f.explains = slices.Clone(f.explains)
+	for _, kind := range effects {
+		f.explains = append(f.explains, explained{kind, subject})
+	}
 	return &f
 }
 

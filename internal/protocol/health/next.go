@@ -51,6 +51,13 @@ func init() {
 	setNextStep("Fix the problem that dsvctl status or the node's log reports. The node then switches to the new log.", NewLogUnfollowed)
 	setNextStep("Check again in a minute. If the problem remains, check the load and the network of that node and of Kafka.",
 		Lagging, MemberUnsure)
+	setNextStep("Start that broker. If it runs, open its port in the firewall. Do not stop another broker meanwhile.", BrokerDown)
+	setNextStep("Check the disk and the load of the broker that leads, and then those of the others.", LogSlow)
+	setNextStep("Start that machine, or fix its network. Do not stop or restart anything else meanwhile.", MachineDown)
+	setNextStep("Fix the network or the firewall of that machine. Do not stop or restart anything else meanwhile.", MachineCutOff)
+	setNextStep("Check the routes and the firewalls between those machines.", LinkDown)
+	setNextStep("Look for disk errors in that machine's kernel log, and for other programs that keep the disk busy. "+
+		"Do not stop another machine meanwhile.", DiskSlow)
 	setNextStep("Start the brokers that are down, and do not stop any other broker.", BrokersOutOfSync)
 	setNextStep("Free space on that disk or enlarge it, but do not delete any of Kafka's files.", BrokerDiskLow)
 	setNextStep("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)

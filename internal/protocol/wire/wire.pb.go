@@ -1179,6 +1179,8 @@ type Info struct {
 	Repairing        bool                   `protobuf:"varint,80,opt,name=repairing,proto3" json:"repairing,omitempty"`                                        // it has shards that are due for repair, or has yet to check its shards
 	ThroughPeers     bool                   `protobuf:"varint,81,opt,name=through_peers,json=throughPeers,proto3" json:"through_peers,omitempty"`              // it does not read Kafka, and keeps up by pulling
 	Outage           uint32                 `protobuf:"varint,82,opt,name=outage,proto3" json:"outage,omitempty"`                                              // the commitlog.Cause of that
+	View             *View                  `protobuf:"bytes,95,opt,name=view,proto3" json:"view,omitempty"`                                                   // absent from release 0.6
+	StalledBy        string                 `protobuf:"bytes,96,opt,name=stalled_by,json=stalledBy,proto3" json:"stalled_by,omitempty"`                        // the id of the finding that makes it stalled
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1507,6 +1509,89 @@ func (x *Info) GetOutage() uint32 {
 	return 0
 }
 
+func (x *Info) GetView() *View {
+	if x != nil {
+		return x.View
+	}
+	return nil
+}
+
+func (x *Info) GetStalledBy() string {
+	if x != nil {
+		return x.StalledBy
+	}
+	return ""
+}
+
+// View is what a member sees of the other processes, and of its disk. Package status compares the views of all members.
+type View struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reached       []string               `protobuf:"bytes,1,rep,name=reached,proto3" json:"reached,omitempty"`                    // each like "node n1", "keeper k1" or "broker 1"
+	Missed        []string               `protobuf:"bytes,2,rep,name=missed,proto3" json:"missed,omitempty"`                      // those that do not answer it
+	DiskSlow      bool                   `protobuf:"varint,3,opt,name=disk_slow,json=diskSlow,proto3" json:"disk_slow,omitempty"` // its own disk takes far too long for each write
+	LogSlow       bool                   `protobuf:"varint,4,opt,name=log_slow,json=logSlow,proto3" json:"log_slow,omitempty"`    // Kafka takes far too long to acknowledge its records
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *View) Reset() {
+	*x = View{}
+	mi := &file_wire_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *View) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*View) ProtoMessage() {}
+
+func (x *View) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use View.ProtoReflect.Descriptor instead.
+func (*View) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *View) GetReached() []string {
+	if x != nil {
+		return x.Reached
+	}
+	return nil
+}
+
+func (x *View) GetMissed() []string {
+	if x != nil {
+		return x.Missed
+	}
+	return nil
+}
+
+func (x *View) GetDiskSlow() bool {
+	if x != nil {
+		return x.DiskSlow
+	}
+	return false
+}
+
+func (x *View) GetLogSlow() bool {
+	if x != nil {
+		return x.LogSlow
+	}
+	return false
+}
+
 // PartitionStatus is how far a node has applied a partition, and the digest of its
 // state at an earlier offset.
 type PartitionStatus struct {
@@ -1524,7 +1609,7 @@ type PartitionStatus struct {
 
 func (x *PartitionStatus) Reset() {
 	*x = PartitionStatus{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1536,7 +1621,7 @@ func (x *PartitionStatus) String() string {
 func (*PartitionStatus) ProtoMessage() {}
 
 func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1549,7 +1634,7 @@ func (x *PartitionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PartitionStatus.ProtoReflect.Descriptor instead.
 func (*PartitionStatus) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PartitionStatus) GetPartition() uint32 {
@@ -1612,7 +1697,7 @@ type Pull struct {
 
 func (x *Pull) Reset() {
 	*x = Pull{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1709,7 @@ func (x *Pull) String() string {
 func (*Pull) ProtoMessage() {}
 
 func (x *Pull) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1722,7 @@ func (x *Pull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pull.ProtoReflect.Descriptor instead.
 func (*Pull) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Pull) GetRanges() []*PullRange {
@@ -1665,7 +1750,7 @@ type PullRange struct {
 
 func (x *PullRange) Reset() {
 	*x = PullRange{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1762,7 @@ func (x *PullRange) String() string {
 func (*PullRange) ProtoMessage() {}
 
 func (x *PullRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1775,7 @@ func (x *PullRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PullRange.ProtoReflect.Descriptor instead.
 func (*PullRange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PullRange) GetPartition() uint32 {
@@ -1724,7 +1809,7 @@ type Pulled struct {
 
 func (x *Pulled) Reset() {
 	*x = Pulled{}
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +1821,7 @@ func (x *Pulled) String() string {
 func (*Pulled) ProtoMessage() {}
 
 func (x *Pulled) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[21]
+	mi := &file_wire_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +1834,7 @@ func (x *Pulled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pulled.ProtoReflect.Descriptor instead.
 func (*Pulled) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{21}
+	return file_wire_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Pulled) GetRanges() []*PulledRange {
@@ -1771,7 +1856,7 @@ type PulledRange struct {
 
 func (x *PulledRange) Reset() {
 	*x = PulledRange{}
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1783,7 +1868,7 @@ func (x *PulledRange) String() string {
 func (*PulledRange) ProtoMessage() {}
 
 func (x *PulledRange) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[22]
+	mi := &file_wire_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1796,7 +1881,7 @@ func (x *PulledRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PulledRange.ProtoReflect.Descriptor instead.
 func (*PulledRange) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{22}
+	return file_wire_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PulledRange) GetRecords() [][]byte {
@@ -1844,7 +1929,7 @@ type LogRecord struct {
 
 func (x *LogRecord) Reset() {
 	*x = LogRecord{}
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1941,7 @@ func (x *LogRecord) String() string {
 func (*LogRecord) ProtoMessage() {}
 
 func (x *LogRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[23]
+	mi := &file_wire_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1954,7 @@ func (x *LogRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogRecord.ProtoReflect.Descriptor instead.
 func (*LogRecord) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{23}
+	return file_wire_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *LogRecord) GetPartition() uint32 {
@@ -1940,7 +2025,7 @@ type HolderChanges struct {
 
 func (x *HolderChanges) Reset() {
 	*x = HolderChanges{}
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1952,7 +2037,7 @@ func (x *HolderChanges) String() string {
 func (*HolderChanges) ProtoMessage() {}
 
 func (x *HolderChanges) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[24]
+	mi := &file_wire_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1965,7 +2050,7 @@ func (x *HolderChanges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HolderChanges.ProtoReflect.Descriptor instead.
 func (*HolderChanges) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{24}
+	return file_wire_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *HolderChanges) GetApplied() int64 {
@@ -2002,7 +2087,7 @@ type Endorse struct {
 
 func (x *Endorse) Reset() {
 	*x = Endorse{}
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2099,7 @@ func (x *Endorse) String() string {
 func (*Endorse) ProtoMessage() {}
 
 func (x *Endorse) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[25]
+	mi := &file_wire_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2112,7 @@ func (x *Endorse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorse.ProtoReflect.Descriptor instead.
 func (*Endorse) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{25}
+	return file_wire_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Endorse) GetPass() []byte {
@@ -2067,7 +2152,7 @@ type Endorsement struct {
 
 func (x *Endorsement) Reset() {
 	*x = Endorsement{}
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2079,7 +2164,7 @@ func (x *Endorsement) String() string {
 func (*Endorsement) ProtoMessage() {}
 
 func (x *Endorsement) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[26]
+	mi := &file_wire_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2092,7 +2177,7 @@ func (x *Endorsement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endorsement.ProtoReflect.Descriptor instead.
 func (*Endorsement) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{26}
+	return file_wire_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Endorsement) GetSignature() []byte {
@@ -2114,7 +2199,7 @@ type Renew struct {
 
 func (x *Renew) Reset() {
 	*x = Renew{}
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2211,7 @@ func (x *Renew) String() string {
 func (*Renew) ProtoMessage() {}
 
 func (x *Renew) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[27]
+	mi := &file_wire_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2224,7 @@ func (x *Renew) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renew.ProtoReflect.Descriptor instead.
 func (*Renew) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{27}
+	return file_wire_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Renew) GetSettings() uint64 {
@@ -2175,7 +2260,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2187,7 +2272,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[28]
+	mi := &file_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2200,7 +2285,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{28}
+	return file_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Note) GetChain() []byte {
@@ -2235,7 +2320,7 @@ type Notes struct {
 
 func (x *Notes) Reset() {
 	*x = Notes{}
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2332,7 @@ func (x *Notes) String() string {
 func (*Notes) ProtoMessage() {}
 
 func (x *Notes) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[29]
+	mi := &file_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2345,7 @@ func (x *Notes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notes.ProtoReflect.Descriptor instead.
 func (*Notes) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{29}
+	return file_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Notes) GetSettings() uint64 {
@@ -2288,7 +2373,7 @@ type NoteCursor struct {
 
 func (x *NoteCursor) Reset() {
 	*x = NoteCursor{}
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2385,7 @@ func (x *NoteCursor) String() string {
 func (*NoteCursor) ProtoMessage() {}
 
 func (x *NoteCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[30]
+	mi := &file_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2398,7 @@ func (x *NoteCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteCursor.ProtoReflect.Descriptor instead.
 func (*NoteCursor) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{30}
+	return file_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NoteCursor) GetProcess() uint64 {
@@ -2344,7 +2429,7 @@ type NoteList struct {
 
 func (x *NoteList) Reset() {
 	*x = NoteList{}
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2441,7 @@ func (x *NoteList) String() string {
 func (*NoteList) ProtoMessage() {}
 
 func (x *NoteList) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[31]
+	mi := &file_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2454,7 @@ func (x *NoteList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteList.ProtoReflect.Descriptor instead.
 func (*NoteList) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{31}
+	return file_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *NoteList) GetAccessors() [][]byte {
@@ -2419,7 +2504,7 @@ type Renewed struct {
 
 func (x *Renewed) Reset() {
 	*x = Renewed{}
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2516,7 @@ func (x *Renewed) String() string {
 func (*Renewed) ProtoMessage() {}
 
 func (x *Renewed) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[32]
+	mi := &file_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2529,7 @@ func (x *Renewed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Renewed.ProtoReflect.Descriptor instead.
 func (*Renewed) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{32}
+	return file_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Renewed) GetAccessor() []byte {
@@ -2479,7 +2564,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2576,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[33]
+	mi := &file_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2589,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{33}
+	return file_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Audit) GetProof() *Proof {
@@ -2535,7 +2620,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2632,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[34]
+	mi := &file_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2645,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{34}
+	return file_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Error) GetKind() uint32 {
@@ -2620,7 +2705,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2717,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[35]
+	mi := &file_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2645,7 +2730,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{35}
+	return file_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *State) GetNode() string {
@@ -2751,7 +2836,7 @@ type Progress struct {
 
 func (x *Progress) Reset() {
 	*x = Progress{}
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2848,7 @@ func (x *Progress) String() string {
 func (*Progress) ProtoMessage() {}
 
 func (x *Progress) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[36]
+	mi := &file_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2861,7 @@ func (x *Progress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Progress.ProtoReflect.Descriptor instead.
 func (*Progress) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{36}
+	return file_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Progress) GetPartition() uint32 {
@@ -2817,7 +2902,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2914,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[37]
+	mi := &file_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2927,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{37}
+	return file_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StagedRow) GetGateway() string {
@@ -2912,7 +2997,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3009,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[38]
+	mi := &file_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3022,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{38}
+	return file_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -2976,7 +3061,7 @@ type MissingShardRow struct {
 
 func (x *MissingShardRow) Reset() {
 	*x = MissingShardRow{}
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2988,7 +3073,7 @@ func (x *MissingShardRow) String() string {
 func (*MissingShardRow) ProtoMessage() {}
 
 func (x *MissingShardRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3001,7 +3086,7 @@ func (x *MissingShardRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardRow.ProtoReflect.Descriptor instead.
 func (*MissingShardRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{39}
+	return file_wire_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MissingShardRow) GetPath() []byte {
@@ -3131,8 +3216,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xf8\n" +
-	"\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xbe\v\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12%\n" +
 	"\x0emissing_shards\x18\x02 \x01(\x03R\rmissingShards\x12\x16\n" +
@@ -3185,7 +3269,15 @@ const file_wire_proto_rawDesc = "" +
 	"\x05notes\x18( \x01(\v2\x17.dsv.wire.v1.NoteCursorR\x05notes\x12\x1c\n" +
 	"\trepairing\x18P \x01(\bR\trepairing\x12#\n" +
 	"\rthrough_peers\x18Q \x01(\bR\fthroughPeers\x12\x16\n" +
-	"\x06outage\x18R \x01(\rR\x06outageJ\x04\b\r\x10\x0e\"\xe0\x01\n" +
+	"\x06outage\x18R \x01(\rR\x06outage\x12%\n" +
+	"\x04view\x18_ \x01(\v2\x11.dsv.wire.v1.ViewR\x04view\x12\x1d\n" +
+	"\n" +
+	"stalled_by\x18` \x01(\tR\tstalledByJ\x04\b\r\x10\x0e\"p\n" +
+	"\x04View\x12\x18\n" +
+	"\areached\x18\x01 \x03(\tR\areached\x12\x16\n" +
+	"\x06missed\x18\x02 \x03(\tR\x06missed\x12\x1b\n" +
+	"\tdisk_slow\x18\x03 \x01(\bR\bdiskSlow\x12\x19\n" +
+	"\blog_slow\x18\x04 \x01(\bR\alogSlow\"\xe0\x01\n" +
 	"\x0fPartitionStatus\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
@@ -3323,7 +3415,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),                // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),           // 1: dsv.wire.v1.StoreProof
@@ -3343,28 +3435,29 @@ var file_wire_proto_goTypes = []any{
 	(*RepairResponse)(nil),       // 15: dsv.wire.v1.RepairResponse
 	(*Part)(nil),                 // 16: dsv.wire.v1.Part
 	(*Info)(nil),                 // 17: dsv.wire.v1.Info
-	(*PartitionStatus)(nil),      // 18: dsv.wire.v1.PartitionStatus
-	(*Pull)(nil),                 // 19: dsv.wire.v1.Pull
-	(*PullRange)(nil),            // 20: dsv.wire.v1.PullRange
-	(*Pulled)(nil),               // 21: dsv.wire.v1.Pulled
-	(*PulledRange)(nil),          // 22: dsv.wire.v1.PulledRange
-	(*LogRecord)(nil),            // 23: dsv.wire.v1.LogRecord
-	(*HolderChanges)(nil),        // 24: dsv.wire.v1.HolderChanges
-	(*Endorse)(nil),              // 25: dsv.wire.v1.Endorse
-	(*Endorsement)(nil),          // 26: dsv.wire.v1.Endorsement
-	(*Renew)(nil),                // 27: dsv.wire.v1.Renew
-	(*Note)(nil),                 // 28: dsv.wire.v1.Note
-	(*Notes)(nil),                // 29: dsv.wire.v1.Notes
-	(*NoteCursor)(nil),           // 30: dsv.wire.v1.NoteCursor
-	(*NoteList)(nil),             // 31: dsv.wire.v1.NoteList
-	(*Renewed)(nil),              // 32: dsv.wire.v1.Renewed
-	(*Audit)(nil),                // 33: dsv.wire.v1.Audit
-	(*Error)(nil),                // 34: dsv.wire.v1.Error
-	(*State)(nil),                // 35: dsv.wire.v1.State
-	(*Progress)(nil),             // 36: dsv.wire.v1.Progress
-	(*StagedRow)(nil),            // 37: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),             // 38: dsv.wire.v1.StagedOp
-	(*MissingShardRow)(nil),      // 39: dsv.wire.v1.MissingShardRow
+	(*View)(nil),                 // 18: dsv.wire.v1.View
+	(*PartitionStatus)(nil),      // 19: dsv.wire.v1.PartitionStatus
+	(*Pull)(nil),                 // 20: dsv.wire.v1.Pull
+	(*PullRange)(nil),            // 21: dsv.wire.v1.PullRange
+	(*Pulled)(nil),               // 22: dsv.wire.v1.Pulled
+	(*PulledRange)(nil),          // 23: dsv.wire.v1.PulledRange
+	(*LogRecord)(nil),            // 24: dsv.wire.v1.LogRecord
+	(*HolderChanges)(nil),        // 25: dsv.wire.v1.HolderChanges
+	(*Endorse)(nil),              // 26: dsv.wire.v1.Endorse
+	(*Endorsement)(nil),          // 27: dsv.wire.v1.Endorsement
+	(*Renew)(nil),                // 28: dsv.wire.v1.Renew
+	(*Note)(nil),                 // 29: dsv.wire.v1.Note
+	(*Notes)(nil),                // 30: dsv.wire.v1.Notes
+	(*NoteCursor)(nil),           // 31: dsv.wire.v1.NoteCursor
+	(*NoteList)(nil),             // 32: dsv.wire.v1.NoteList
+	(*Renewed)(nil),              // 33: dsv.wire.v1.Renewed
+	(*Audit)(nil),                // 34: dsv.wire.v1.Audit
+	(*Error)(nil),                // 35: dsv.wire.v1.Error
+	(*State)(nil),                // 36: dsv.wire.v1.State
+	(*Progress)(nil),             // 37: dsv.wire.v1.Progress
+	(*StagedRow)(nil),            // 38: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),             // 39: dsv.wire.v1.StagedOp
+	(*MissingShardRow)(nil),      // 40: dsv.wire.v1.MissingShardRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -3377,22 +3470,23 @@ var file_wire_proto_depIdxs = []int32{
 	14, // 7: dsv.wire.v1.RepairRequest.helpers:type_name -> dsv.wire.v1.Helper
 	12, // 8: dsv.wire.v1.RepairRequest.missing:type_name -> dsv.wire.v1.MissingShard
 	16, // 9: dsv.wire.v1.RepairResponse.parts:type_name -> dsv.wire.v1.Part
-	24, // 10: dsv.wire.v1.Info.holder_changes:type_name -> dsv.wire.v1.HolderChanges
-	18, // 11: dsv.wire.v1.Info.partitions:type_name -> dsv.wire.v1.PartitionStatus
-	30, // 12: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
-	20, // 13: dsv.wire.v1.Pull.ranges:type_name -> dsv.wire.v1.PullRange
-	22, // 14: dsv.wire.v1.Pulled.ranges:type_name -> dsv.wire.v1.PulledRange
-	28, // 15: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
-	30, // 16: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
-	32, // 17: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
-	2,  // 18: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
-	36, // 19: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
-	38, // 20: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	25, // 10: dsv.wire.v1.Info.holder_changes:type_name -> dsv.wire.v1.HolderChanges
+	19, // 11: dsv.wire.v1.Info.partitions:type_name -> dsv.wire.v1.PartitionStatus
+	31, // 12: dsv.wire.v1.Info.notes:type_name -> dsv.wire.v1.NoteCursor
+	18, // 13: dsv.wire.v1.Info.view:type_name -> dsv.wire.v1.View
+	21, // 14: dsv.wire.v1.Pull.ranges:type_name -> dsv.wire.v1.PullRange
+	23, // 15: dsv.wire.v1.Pulled.ranges:type_name -> dsv.wire.v1.PulledRange
+	29, // 16: dsv.wire.v1.Notes.notes:type_name -> dsv.wire.v1.Note
+	31, // 17: dsv.wire.v1.NoteList.next:type_name -> dsv.wire.v1.NoteCursor
+	33, // 18: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
+	2,  // 19: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
+	37, // 20: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
+	39, // 21: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -3400,14 +3494,14 @@ func file_wire_proto_init() {
 	if File_wire_proto != nil {
 		return
 	}
-	file_wire_proto_msgTypes[23].OneofWrappers = []any{}
+	file_wire_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

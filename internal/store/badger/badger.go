@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/hook"
+	"github.com/dsvault/dsv/internal/base/pace"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/rowcache"
 )
@@ -49,6 +50,7 @@ type Store struct {
 	failed         atomic.Pointer[error] // why no transaction may begin
 	knownBadBlocks atomic.Uint64         // count of badBlocks when the tables were last found intact
 	overdue        atomic.Int32          // disk operations that have taken longer than stallTimeout so far
+	syncs          pace.Meter
 
 	unlock     func() error
 	intact     atomic.Bool

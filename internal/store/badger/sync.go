@@ -35,6 +35,7 @@ func (s *Store) sync(at uint64) error {
 		endStallWatch := s.watchForStall()
 		err := s.wal.sync()
 		endStallWatch()
+		s.syncs.Done(began)
 
 		s.syncMu.Lock()
 		s.syncing = false
@@ -58,6 +59,9 @@ const stallTimeout = 3 * time.Second
 
 // Stalled reports whether a sync or a writable transaction has been in progress for three seconds.
 func (s *Store) Stalled() bool { return s.overdue.Load() > 0 }
+
+// Slow reports whether the disk is Stalled, or has lately taken about a second or more for each sync.
+func (s *Store) Slow() bool { return s.Stalled() || s.syncs.Slow() }
 
 // watchForStall makes Stalled true after stallTimeout, until stop is called. The caller must call stop exactly once.
 func (s *Store) watchForStall() (stop func()) {

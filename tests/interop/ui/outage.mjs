@@ -13,7 +13,7 @@ test("a node is killed meanwhile, and comes back", async (t) => {
   const relayed = await open(t, await startRelay(t).nextLink());
   await relayed.getByRole("link", { name: "Cluster" }).click();
   await see(direct, "Healthy");
-  await relayed.getByLabel("2 nodes can fail").waitFor();
+  await relayed.getByLabel("2 machines can fail").waitFor();
   await visit(relayed, "secret?namespace=billing&key=OUTAGE");
   await click(relayed, "Edit");
   await type(relayed.getByRole("dialog"), "Value", "during");
@@ -28,7 +28,7 @@ test("a node is killed meanwhile, and comes back", async (t) => {
   await see(card(relayed, "Findings"), "n1 does not answer");
   await see(card(relayed, "Findings"), "docs/runbooks/node-down.md");
   await see(relayed.locator(".machine.bad"), "n1");
-  await relayed.getByLabel("1 node can fail").waitFor();
+  await relayed.getByLabel("1 machine can fail").waitFor();
   await relayed.getByText("Stored version").waitFor({ state: "detached" });
   await inspect(relayed, "degraded");
 

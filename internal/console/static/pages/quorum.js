@@ -57,8 +57,8 @@ function marginRing({ n, k, margin }) {
     }),
   );
   const count = Math.abs(margin);
-  const nodes = count === 1 ? "node" : "nodes";
-  const lines = margin < 0 ? [`${nodes} too few`, "for reads"] : [`${nodes} can fail,`, "and reads go on"];
+  const unit = `${margin < 0 ? "node" : "machine"}${count === 1 ? "" : "s"}`;
+  const lines = margin < 0 ? [`${unit} too few`, "for reads"] : [`${unit} can fail,`, "and reads go on"];
   return [
     svg(
       "svg",

@@ -1,0 +1,53 @@
+package commitlog_test
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/kit/faults"
+	"github.com/dsvault/dsv/tests/kit/memnet"
+)
+
+func TestContactsShowEachDeafBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		b, err := faults.StartBrokers(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen}, 3)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = b.Close() })
+		addrs := b.Fake().ListenAddrs()
+		var deaf atomic.Value
+		w := &world{t: t, cfg: newConfig(addrs)}
+		w.cfg.Dial = func(ctx context.Context, kind, addr string) (net.Conn, error) {
+			if deaf.Load() == addr {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return network.DialFrom("n")(ctx, kind, addr)
+		}
+		if err := commitlog.Init(t.Context(), w.cfg); err != nil {
+			t.Fatal(err)
+		}
+		n := w.start()
+		for _, addr := range append(slices.Clone(addrs), "") {
+			deaf.Store(addr)
+			network.Reset("n", brokers)
+			time.Sleep(20 * time.Second)
+			silent := lists.FilterMap(n.Contacts(), func(c commitlog.BrokerContact) (string, bool) {
+				return c.Addr, c.Silence != commitlog.NoOutage
+			})
+			want := slices.DeleteFunc([]string{addr}, func(addr string) bool { return addr == "" })
+			if len(n.Contacts()) != 3 || !slices.Equal(silent, want) {
+				t.Errorf("%q is deaf: %+v", addr, n.Contacts())
+			}
+		}
+	})
+}
