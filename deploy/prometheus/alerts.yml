@@ -70,6 +70,7 @@ groups:
             count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state=~"read-only|key-at-risk|unavailable"} == 1))
             / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
           )[10m:30s]) >= 14
+          unless on (job, cluster) count_over_time(ALERTS{alertname=~"DSV(Unavailable|ReadOnly|KeyAtRisk)", alertstate="firing"}[10m])
         labels: {severity: critical}
         annotations:
           summary: 'For seven of the last ten minutes the cluster was read-only, unavailable, or had keys at risk.'

@@ -318,7 +318,6 @@ tests:
       - {series: 'dsv_keeper_alarms{job="dsv", instance="n3", severity="2"}', values: 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="DSVUnavailable"}', value: 1},
-          {labels: '{alertname="DSVImpaired"}', value: 1},
           {labels: '{alertname="DSVNotHealthy"}', value: 1},
           {labels: '{alertname="DSVKeyAtRisk"}', value: 1},
           {labels: '{alertname="DSVLogUnavailable"}', value: 1},
@@ -356,7 +355,7 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 4m, exp_samples: []}
       - {<<: *firing, eval_time: 7m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}, {labels: '{alertname="DSVNoMargin"}', value: 1}]}
-  - name: a node tells the others that its key is at risk, which hides read-only
+  - name: a node tells the others that its key is at risk
     interval: 1m
     input_series:
       - *up1

@@ -11,18 +11,11 @@ import (
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/tests/kit/faults"
-	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 func TestContactsShowEachDeafBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New()
-		b, err := faults.StartBrokers(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen}, 3)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = b.Close() })
+		b, network := memBrokers(t, 3)
 		addrs := b.Fake().ListenAddrs()
 		var deaf atomic.Value
 		w := &world{t: t, cfg: newConfig(addrs)}

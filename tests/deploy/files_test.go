@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-var tools = flag.Bool("tools", false, "prometheus, promtool, helm, kubernetes-validate and systemd-analyze are in PATH")
+var tools = flag.Bool("tools", false, "prometheus, promtool, prometheus-alertmanager, amtool, helm, kubernetes-validate and systemd-analyze are in PATH")
 
 func needTools(t *testing.T) {
 	if !*tools {

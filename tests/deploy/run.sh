@@ -11,6 +11,10 @@ if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pi
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade systemd python3-pip >/dev/null
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus && dpkg -x prometheus*.deb .) # to install it would start it
 fi
+if ! type prometheus-alertmanager amtool >/dev/null 2>&1; then
+	apt-get -qq update
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus-alertmanager && dpkg -x prometheus-alertmanager_*.deb .)
+fi
 type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" "$(../kit/pinned.sh pip kubernetes-validate)"
 type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge "$(../kit/pinned.sh conda kubernetes-helm)"
 

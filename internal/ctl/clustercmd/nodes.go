@@ -34,7 +34,8 @@ func nodesMayStop(a *cmdutil.App) *cobra.Command {
 		Long: `Tell whether a node can be stopped, or its machine or disk replaced. Yes means
 that every secret can be read and written without it: enough other nodes answer
 and have all their shards. The answer is also no while writes need a Kafka
-broker on its machine because another broker is out of sync.
+broker on its machine because another broker is out of sync or out of reach,
+or while some node needs a keeper there.
 
 After a yes, standard error says what would happen if a zone or a shared database
 were lost while the node is stopped. This does not change the answer.
