@@ -56,6 +56,10 @@ type Entry struct {
 // EndToEndClient takes the place of the gateway when a holder gives a shard to an end-to-end client. No node can have this name.
 const EndToEndClient dsv.NodeID = "(client)"
 
+// ScanDetail is the detail of a read whose caller says that it only searches for the value, and does
+// not use it. No node can check that, so only the question of who is behind leaves such reads out.
+const ScanDetail = "scan"
+
 // OutcomeOf returns the outcome of an action that has ended with err.
 func OutcomeOf(err error) dsv.Code {
 	if err == nil {

@@ -16,6 +16,7 @@ type Recorder struct {
 	log       *Log
 	address   string
 	requestID string
+	isScan    bool
 
 	mu       sync.Mutex
 	request  Entry // what Finish records
@@ -29,6 +30,13 @@ func (l *Log) NewRecorder(address, requestID string) *Recorder {
 		return nil
 	}
 	return &Recorder{log: l, address: address, requestID: requestID}
+}
+
+// MarkScan gives the request's reads the detail [ScanDetail]. Call it before the recorder is shared.
+func (r *Recorder) MarkScan() {
+	if r != nil {
+		r.isScan = true
+	}
 }
 
 type recorderKey struct{}
@@ -71,6 +79,9 @@ func (r *Recorder) record(entries []Entry) error {
 		e.Caller = r.request.Caller
 		e.Address = r.address
 		e.RequestID = r.requestID
+		if r.isScan && e.Operation == dsv.AuditRead {
+			e.Detail = ScanDetail
+		}
 		if e.Operation != dsv.AuditCompare && e.Outcome != dsv.AuditSuperseded {
 			r.recorded = true
 			r.failed = r.failed || e.Outcome != ""

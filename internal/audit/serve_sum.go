@@ -21,6 +21,9 @@ func Merge(tally, r *auditpb.Record) {
 
 // sum counts the fetches of each subject. A gateway has one tally of the values that it has handed out, and another,
 // with the operation compare, of all other fetches.
+//
+// A question with replicas asks who uses a value, so there a scan is among the other fetches. A scan
+// of an end-to-end client has no gateway to account for it, and is left out.
 func (a *responder) sum(q *auditpb.Sum) {
 	type tallyKey struct {
 		Subject
@@ -37,7 +40,11 @@ func (a *responder) sum(q *auditpb.Sum) {
 		if q.Replicas == nil {
 			r.Replica = ""
 		}
-		if r.Outcome != "" {
+		isScan := q.Replicas != nil && r.Detail == ScanDetail
+		if isScan && r.GivenTo != "" {
+			return true
+		}
+		if r.Outcome != "" || isScan {
 			r.Operation = string(dsv.AuditCompare)
 		}
 		if q.BySecret {

@@ -13,6 +13,10 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 )
 
+// ScanAgent ends the User-Agent of a client that reads values only in order to search for them.
+// Its reads are audited, but make it no user of those values.
+const ScanAgent = " (scan)"
+
 // Question names the secrets whose readers are wanted.
 type Question struct {
 	dsv.AuditFilter

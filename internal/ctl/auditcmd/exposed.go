@@ -87,7 +87,7 @@ you ask for, or if --compare could not read something.`,
 	cmd.Flags().BoolVar(&o.compare, "compare", false, "list the secrets and fields that still have an exposed value")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, leaks.ExceptValuesUsage)
 	cmd.Flags().BoolVar(&o.yes, "yes", false, "accept a caller that is not known, such as a person who has never logged in")
-	return cmd
+	return a.Scanning(cmd)
 }
 
 // checkCaller lets --yes stand for a caller who has done nothing, unless the name is known in other capitals.

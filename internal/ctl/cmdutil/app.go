@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/run"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
@@ -29,6 +30,7 @@ type App struct {
 	stepLog        *stepLog            // see ReportsSteps
 	warnOfLag      func(time.Duration) // nil unless the command reads with --consistency local
 	noted          []string            // see noteOnce
+	agentSuffix    string              // see Scanning
 
 	Flags    Options // the global flags as they were given
 	Settings Settings
@@ -72,6 +74,17 @@ func (a *App) Remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client
 			return err
 		}
 		return run(cmd, c, list)
+	}
+	return cmd
+}
+
+// Scanning declares that cmd reads values only in order to search for them. Its clients tell the
+// nodes, so that the audit log does not take the caller for a user of those values.
+func (a *App) Scanning(cmd *cobra.Command) *cobra.Command {
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, list []string) error {
+		a.agentSuffix = readers.ScanAgent
+		return run(cmd, list)
 	}
 	return cmd
 }

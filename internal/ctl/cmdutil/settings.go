@@ -174,7 +174,7 @@ func (a *App) Client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.Node, Token: s.Token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.CAPEM),
-		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.NoRetry, UserAgent: "dsvctl/" + version.Build(),
+		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.NoRetry, UserAgent: "dsvctl/" + version.Build() + a.agentSuffix,
 		Fingerprint: s.Fingerprint,
 	}
 	memory := ProtectionMemory(a)

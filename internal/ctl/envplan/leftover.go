@@ -18,8 +18,6 @@ var (
 	// nameInTemplate matches the names of variables and of references, which may spell a value by chance.
 	nameInTemplate = lazy.Regexp(`(?m)^[ \t]*(export[ \t]+)?[\w.-]+=|\b(secret|urlencode)\([\w./:@#%-]+[ |)]`)
 
-	secretName = lazy.Regexp(`(?i)pass|pwd|secret|credential|(token|key|salt|pw|(^|_)pin)_?\d*$`)
-
 	// ordinaryValue matches words and numbers, such as production, 8080, eu-west-1 or 127.0.0.1.
 	ordinaryValue = lazy.Regexp(`^(.{0,5}|(([A-Z]?[a-z]+|[A-Z]+|\d{1,6})([-_./: ]|$))+)$`)
 
@@ -29,6 +27,9 @@ var (
 
 // maxOrdinary is the length of the longest ordinary value.
 const maxOrdinary = 12
+
+// minInsideWord is the length from which a value also counts in the middle of a word.
+const minInsideWord = 8
 
 // CheckUnreadable refuses the template of e if a value that is to be stored can still be read in it, plain or encoded.
 // An ordinary value does not count, since it occurs by chance, unless its place shows that it is a password.
@@ -54,7 +55,7 @@ func linesWith(template, text []byte, st dotenv.Store) (lines []int) {
 	var long []match.Part
 	for _, part := range match.Parts(st.Value) {
 		value := part.Text.Reveal()
-		isSecret := part.Piece != "" || secretName().MatchString(cmp.Or(part.Field, st.Key.String()))
+		isSecret := part.Piece != "" || match.NamesSecret(cmp.Or(part.Field, st.Key.String()))
 		isOrdinary := part.Field != "" || len(value) <= maxOrdinary && ordinaryValue().Match(value)
 		if isSecret {
 			isOrdinary = ordinaryPassword().Match(value)
@@ -65,7 +66,7 @@ func linesWith(template, text []byte, st dotenv.Store) (lines []int) {
 		case isOrdinary && part.Field == "" && !ordinaryPassword().Match(value):
 			lines = append(lines, linesMatching(template, `(://[^\s:/]*:|(?i:pass|password|passwd|pwd|secret|token)=["']?)`, value, `($|[\s@"';&])`)...)
 		case isOrdinary:
-		case len(value) < match.MinLength:
+		case len(value) < minInsideWord:
 			lines = append(lines, linesMatching(text, `(^|[^\pL\pN]|-p)`, value, `($|[^\pL\pN])`)...)
 		default:
 			long = append(long, part)

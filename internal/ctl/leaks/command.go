@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
 )
@@ -27,31 +28,38 @@ func NewScanCommand(a *cmdutil.App) *cobra.Command {
 	cmd := a.Remote(&cobra.Command{
 		Use: "scan [NS:]… [FILE|FOLDER|-]…", Short: "Search files or standard input for the values of secrets",
 		Long: `Search files, folders or standard input for the values of the namespaces NS:, or
-else of all layers of -e or -n. For each match, show where it is, which secret
-it is, and whether that version is current. No value is shown, and the input
+else of all layers of -e or -n. That includes the namespaces below, and all
+versions that are not destroyed. For each match, show where it is, which secret
+and version it is, and whether that is current. No value is shown, and the input
 stays on this machine.
 
-It finds whole values, JSON fields and the passwords in URLs, even if they are
-encoded, escaped or indented. It skips values under 8 bytes, and any value
-whose secret has the label not-secret=VALUE.
+It finds whole values, their lines, JSON fields and the passwords in URLs, even
+if they are encoded, escaped or indented. It skips and names values under
+6 bytes, and settings like DB_HOST=localhost. It also skips a value whose secret
+has the label not-secret=VALUE.
 
-It searches the names of files too, and looks inside gzip, bzip2, tar and zip, up
-to 12 levels deep and to 128 MiB plus 200 times the size of the input. Other
-archives, links to outside folders and an empty standard input are reported as
-not read. The history in a folder's .git is searched only with --git.
+It searches the names of files too, the history of each git repository in a
+folder, and gzip, bzip2, tar and zip, up to 12 levels deep and to 128 MiB plus
+200 times the size of all inputs. Other archives, links to outside folders, what
+a clone has not fetched and an empty standard input are reported as not read.
 
-With --staged or --git, each FOLDER is a repository, by default the current one.
+With --staged or --git, each FOLDER is a repository, by default the current one,
+and samples like changeme are skipped. --staged reads only the current values of
+the namespaces themselves, unless you add -r or --all-versions.
 
-It reads all values, and needs the list and read rights; --all-versions also
-needs history.
+It needs the list and read rights, and history for earlier versions.
 ` + AuditedReadsHelp + `
 
 Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read.`,
-		Example: `  dsvctl scan shop/prod: build.log deploy/
-  dsvctl scan -r shop: --git --all-versions
+		Example: `  dsvctl scan shop: build.log deploy/
+  dsvctl scan shop: --git
   dsvctl scan shop/dev: --staged --except-path '*.xz'
-  dsvctl scan -r /: -      # paste a key, to learn which secrets have it`,
+  dsvctl scan /: -      # paste a key, to learn which secrets have it`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if o.staged { // A hook brings no more secrets onto a laptop than it was told to.
+			o.recursive = o.recursive && cmd.Flags().Changed("recursive")
+			o.old = o.old && cmd.Flags().Changed("all-versions")
+		}
 		namespaces, inputs, err := o.parse(a, list)
 		if err != nil {
 			return err
@@ -66,14 +74,14 @@ Exit codes: 0 clean; 5 found; 6 nothing found, but a secret or file was not read
 		}
 		return printScan(a, namespaces, scan.Report)
 	})
-	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also include the namespaces below; /: stands for all")
-	cmd.Flags().BoolVar(&o.old, "all-versions", false, "also search for old versions and deleted secrets")
+	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", true, "include the namespaces below; /: stands for all")
+	cmd.Flags().BoolVar(&o.old, "all-versions", true, "search for earlier versions and deleted secrets too")
 	cmd.Flags().StringSliceVar(&o.except, "except", nil, ExceptValuesUsage)
 	cmd.Flags().StringSliceVar(&o.exceptPaths, "except-path", nil, "leave out these files or folders, like *.xz or testdata/old")
 	cmd.Flags().BoolVar(&o.staged, "staged", false, "search what the next git commit would add")
 	cmd.Flags().BoolVar(&o.git, "git", false, "search every object of a git repository: all its history")
 	cmd.MarkFlagsMutuallyExclusive("staged", "git")
-	return cmd
+	return a.Scanning(cmd)
 }
 
 func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []string, _ error) {
@@ -92,7 +100,7 @@ func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []
 		namespaces = a.Settings.Namespaces()
 	}
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
-		return nil, nil, cmdutil.Usage("no namespace: name one like shop/prod:, or all with -r /:")
+		return nil, nil, cmdutil.Usage("no namespace: name one like shop/prod:, or all with /:")
 	}
 	if slices.Contains(namespaces, "/") && !o.recursive {
 		return nil, nil, cmdutil.Usage("/ has no secrets of its own: add -r for all namespaces")
@@ -125,19 +133,23 @@ func isNoFolder(name string) bool {
 func (o scanOptions) prepare(ctx context.Context, a *cmdutil.App, c *client.Client, namespaces []string) (*Scan, error) {
 	areLayers := slices.Equal(namespaces, a.Settings.Layers)
 	reader := Reader{Client: c, Except: o.except}
-	var all []Version
+	var all []migrate.Listed
 	for i, ns := range namespaces {
 		reader.AllowEmpty = areLayers && (len(all) > 0 || a.Settings.Environment != "" && i < len(namespaces)-1)
-		versions, err := reader.ReadNamespace(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
+		listed, err := reader.list(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
 		if err != nil {
 			return nil, err
 		}
-		if len(versions) == 0 && reader.AllowEmpty {
+		if len(listed) == 0 && reader.AllowEmpty {
 			new(secretio.ReadOptions).WarnIfUnused(ctx, a, c, ns)
 		}
-		all = append(all, versions...)
+		all = append(all, listed...)
 	}
-	scan := NewScan(all, o.except)
+	versions, err := reader.read(ctx, all, o.old)
+	if err != nil {
+		return nil, err
+	}
+	scan := NewScan(versions, Wanted{Except: o.except, NoSamples: o.staged || o.git})
 	scan.ExceptPaths = o.exceptPaths
 	scan.Unread = append(scan.Unread, reader.Unread...)
 	return scan, nil
@@ -154,13 +166,14 @@ func (o scanOptions) scanInputs(ctx context.Context, a *cmdutil.App, scan *Scan,
 			case o.staged:
 				scan.Staged(ctx, name)
 			case o.git:
-				scan.History(ctx, name)
+				scan.Repository(ctx, name)
 			case name == "-":
 				scan.Stream(ctx, name, a.Stdin)
 			default:
 				scan.Path(ctx, name)
 			}
 		}
+		scan.Finish()
 		return ctx.Err()
 	})
 }

@@ -79,8 +79,11 @@ func noteOmissions(note output.NoteFunc, r Report) {
 	if r.Unlisted > 0 {
 		note("the list leaves out %s of the same values", output.Pluralize(r.Unlisted, "further place"))
 	}
-	if r.Short > 0 {
-		note("skipped %s under %d bytes", output.Pluralize(r.Short, "value"), match.MinLength)
+	if len(r.ShortNames) > 0 {
+		note("too short to search, with fewer than %d bytes: %s", match.MinLength, someOf(r.ShortNames))
+	}
+	if len(r.Ordinary) > 0 {
+		note("skipped as ordinary settings or samples: %s", someOf(r.Ordinary))
 	}
 	if r.NotSecret > 0 {
 		note("skipped %s with the label %s", output.Pluralize(r.NotSecret, "value"), match.NotSecretLabel)
@@ -92,7 +95,13 @@ func noteOmissions(note output.NoteFunc, r Report) {
 	if r.Committed > 0 {
 		note("WARNING: the staged files also have secret values in %s from earlier commits: see them with --git", output.Pluralize(r.Committed, "place"))
 	}
-	for _, name := range r.Histories {
-		note("note: the history of %s was not searched: scan it with --git", name)
+}
+
+// someOf joins the first names of a list.
+func someOf(names []string) string {
+	const most = 20
+	if len(names) <= most {
+		return strings.Join(names, ", ")
 	}
+	return fmt.Sprintf("%s and %d more, which -o json lists", strings.Join(names[:most], ", "), len(names)-most)
 }

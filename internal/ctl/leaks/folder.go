@@ -6,12 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
+	"github.com/dsvault/dsv/internal/ctl/leaks/gitrepo"
 )
 
-// Path searches a file, or all files below a folder, and their names.
+// Path searches a file, or all files below a folder, and their names. That includes the
+// history of each repository there.
 func (s *Scan) Path(ctx context.Context, name string) {
 	if s.leavesOut(name) {
 		return
@@ -64,8 +65,8 @@ func (s *Scan) folder(ctx context.Context, root tree, dir string) {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
 			s.noteFailure(name, err)
-		case info.IsDir() && entry.Name() == "objects" && isGitDir(dir):
-			s.noteHistory(root, dir)
+		case info.IsDir() && entry.Name() == "objects" && gitrepo.IsGitDir(dir):
+			s.Repository(ctx, repositoryOf(dir))
 		case entry.IsDir():
 			s.folder(ctx, root, name)
 		case info.Mode().IsRegular():
@@ -76,23 +77,12 @@ func (s *Scan) folder(ctx context.Context, root tree, dir string) {
 	}
 }
 
-func isGitDir(dir string) bool {
-	head, err := os.Stat(filepath.Join(dir, "HEAD"))
-	if err != nil || !head.Mode().IsRegular() {
-		return false
+// repositoryOf returns the work tree of a .git, and a bare repository itself.
+func repositoryOf(gitDir string) string {
+	if filepath.Base(gitDir) == ".git" {
+		return filepath.Dir(gitDir)
 	}
-	refs, err := os.Stat(filepath.Join(dir, "refs"))
-	return err == nil && refs.IsDir()
-}
-
-// noteHistory says that the objects of a repository were not searched. Whoever scans a work tree means its files, so
-// its .git is only mentioned. A bare repository, or a .git that was named, is nothing but history, and counts as unread.
-func (s *Scan) noteHistory(root tree, gitDir string) {
-	if slices.Contains(elements(root.relative(gitDir)), ".git") {
-		s.Histories = append(s.Histories, s.matcher.Masked(gitDir))
-		return
-	}
-	s.noteFailure(gitDir, errors.New("it is a git repository, whose objects are packed: scan it with --git"))
+	return gitDir
 }
 
 // realPath returns an absolute path without links, or "" if there is none.

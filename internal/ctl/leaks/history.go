@@ -1,9 +1,11 @@
 package leaks
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
+	"path/filepath"
 	"slices"
 
 	"github.com/dsvault/dsv/internal/ctl/leaks/gitrepo"
@@ -22,27 +24,40 @@ type history struct {
 	names   map[string]*results // of all names in trees; nil for those without a value
 	kept    int                 // how many findings those hold
 
-	submodules map[string]bool
+	storage    string          // the real path of the folder with the objects
+	reachable  []string        // the commits that a reference leads to, the oldest first
+	submodules map[string]bool // the commits of other repositories that its trees name
+	lacking    map[string]bool // the paths of the submodules that were reported
 }
 
-// History searches every object of a repository, and the names of its files and references.
-func (s *Scan) History(ctx context.Context, dir string) {
+var errNoSubmodule = errors.New("it is a submodule whose commits are not all here: " +
+	"run git submodule update --init --recursive, or clone it and name that folder too")
+
+// Repository searches every object of a repository and of its submodules, and the names of their
+// files and references. [Scan.Finish] reports what the objects have.
+func (s *Scan) Repository(ctx context.Context, dir string) {
 	note := func(err error) { s.noteRepository(dir, err) }
 	repo, err := gitrepo.Open(ctx, dir)
 	if err != nil {
 		note(err)
 		return
 	}
-	defer repo.Close()
+	storage := realPath(repo.Storage())
+	if slices.ContainsFunc(s.histories, func(h *history) bool { return h.storage == storage }) {
+		return
+	}
 	for _, gap := range repo.Gaps() {
 		note(gap)
 	}
-	h := history{
-		scan: s, repo: repo, name: s.matcher.Masked(dir),
-		roots: map[string]string{}, trees: map[string]bool{}, submodules: map[string]bool{},
+	h := &history{
+		scan: s, repo: repo, name: s.matcher.Masked(dir), storage: storage,
+		roots: map[string]string{}, trees: map[string]bool{},
 		objects: map[string]*results{}, names: map[string]*results{},
+		submodules: map[string]bool{}, lacking: map[string]bool{},
 	}
+	s.histories = append(s.histories, h)
 	note(repo.Each(func(object gitrepo.Object) { note(h.search(ctx, object)) }))
+	maps.DeleteFunc(h.names, func(_ string, r *results) bool { return r == nil })
 	refs, err := repo.Refs()
 	note(err)
 	for _, ref := range refs {
@@ -50,14 +65,29 @@ func (s *Scan) History(ctx context.Context, dir string) {
 		own.searchName("", ref)
 		h.report(&own.results, InGit{}, ref)
 	}
-	reachable, err := repo.Reachable()
+	h.reachable, err = repo.Reachable()
 	note(err)
-	maps.DeleteFunc(h.names, func(_ string, r *results) bool { return r == nil })
-	if len(h.objects)+len(h.names) > 0 {
-		h.locate(reachable)
+	for _, path := range repo.Submodules() {
+		if !s.leavesOut(path) {
+			s.Repository(ctx, filepath.Join(dir, path))
+		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(h.submodules)) {
-		s.Histories = append(s.Histories, s.matcher.Masked(name))
+}
+
+// Finish completes the report after the last input. Only then is it known which commits of
+// submodules no repository has had.
+func (s *Scan) Finish() {
+	for _, h := range s.histories {
+		for commit := range h.submodules {
+			hasIt := func(other *history) bool { return other.roots[commit] != "" }
+			if !slices.ContainsFunc(s.histories, hasIt) {
+				h.objects[commit] = &results{isLacking: true}
+			}
+		}
+		if len(h.objects)+len(h.names) > 0 {
+			h.locate(h.reachable)
+		}
+		h.repo.Close()
 	}
 }
 
@@ -89,7 +119,7 @@ func (h *history) searchTree(tree gitrepo.Object) error {
 	entries, err := tree.Entries()
 	for _, entry := range entries {
 		if entry.IsSubmodule() {
-			h.submodules[entry.Name] = true
+			h.submodules[entry.ID] = true
 		}
 		if _, isKnown := h.names[entry.Name]; isKnown {
 			continue
@@ -107,6 +137,10 @@ func (h *history) searchTree(tree gitrepo.Object) error {
 // report adds the results of an object or name to the scan. Their own names are empty, or those of members of archives.
 func (h *history) report(r *results, where InGit, path string) {
 	where.Repository = h.name
+	if r.isLacking && !h.lacking[path] {
+		h.lacking[path] = true
+		h.scan.noteFailure(InGit{Repository: h.name}.Place(cmp.Or(path, where.Object)), errNoSubmodule)
+	}
 	if len(r.Findings)+len(r.Unread) > 0 {
 		path = h.scan.matcher.Masked(path)
 	}

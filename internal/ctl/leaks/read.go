@@ -4,6 +4,7 @@ package leaks
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -17,6 +18,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
+
+// maxConcurrent bounds the requests that are under way.
+const maxConcurrent = 8
 
 // Version is a version of a secret with its value.
 type Version struct {
@@ -46,7 +50,17 @@ type Reader struct {
 // ReadNamespace reads the live versions in a namespace. With old, it also reads all other versions that still have a value.
 // With below, it includes the namespaces below, and "" stands for all.
 func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) ([]Version, error) {
-	listed, err := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}.List(ctx, dsv.ListOptions{Deleted: old})
+	listed, err := r.list(ctx, ns, below, old)
+	if err != nil {
+		return nil, err
+	}
+	return r.read(ctx, listed, old)
+}
+
+// list returns the secrets of a namespace, and adds to Unread what it cannot see.
+func (r *Reader) list(ctx context.Context, ns string, below, old bool) ([]migrate.Listed, error) {
+	cluster := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}
+	listed, err := cluster.List(ctx, dsv.ListOptions{Deleted: old})
 	if dsv.KindOf(err) == dsv.KindDenied {
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), err.Error()})
 		return nil, nil
@@ -58,19 +72,37 @@ func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) 
 		return nil, err
 	}
 	if len(listed) == 0 && ns != "" && !r.AllowEmpty {
-		r.Unread = append(r.Unread, Unread{namespaceName(ns), "it has no secret: check the name, or add -r for the namespaces below it"})
-	}
-	listed = slices.DeleteFunc(listed, func(l migrate.Listed) bool { return r.Except.has(l.Path, "") })
-	wanted := lists.FilterMap(listed, func(l migrate.Listed) (Version, bool) { return Version{Path: l.Path}, !l.Deleted })
-	if old {
-		secrets := lists.Map(listed, func(l migrate.Listed) Version { return Version{Path: l.Path} })
-		earlier, err := r.collect(ctx, secrets, r.oldVersions)
-		if err != nil {
-			return nil, err
+		reason := "it has no secret: check the name"
+		if !below {
+			reason += ", or add -r for the namespaces below it"
 		}
-		wanted = append(wanted, earlier...)
+		r.Unread = append(r.Unread, Unread{namespaceName(ns), reason})
 	}
-	return r.collect(ctx, wanted, r.get)
+	return listed, nil
+}
+
+// read reads each of the listed secrets once, in batches.
+func (r *Reader) read(ctx context.Context, listed []migrate.Listed, old bool) ([]Version, error) {
+	var wanted, changed []Version
+	seen := map[dsv.Path]bool{}
+	for _, l := range listed {
+		if seen[l.Path] || r.Except.has(l.Path, "") {
+			continue
+		}
+		seen[l.Path] = true
+		secret := Version{Path: l.Path, Mark: match.MarkOf(l.Labels)}
+		if !l.Deleted {
+			wanted = append(wanted, secret)
+		}
+		if old && (l.Deleted || l.Version > 1) {
+			changed = append(changed, secret)
+		}
+	}
+	earlier, err := r.collect(ctx, changed, r.oldVersions)
+	if err != nil {
+		return nil, err
+	}
+	return r.getAll(ctx, slices.Concat(wanted, earlier))
 }
 
 func namespaceName(ns string) string {
@@ -101,10 +133,18 @@ func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
 	return nil
 }
 
+var errNoHistory = errors.New("its earlier versions need the history right: " +
+	"use a token that has it, or leave them out with --all-versions=false")
+
 func (r *Reader) oldVersions(ctx context.Context, secret Version) ([]Version, error) {
 	history, err := r.Client.History(ctx, secret.Path, nil)
+	if dsv.KindOf(err) == dsv.KindDenied {
+		return nil, errNoHistory
+	}
 	return lists.FilterMap(history.Versions, func(v dsv.Version) (Version, bool) {
-		return Version{Path: secret.Path, Number: v.Version}, v.State != dsv.VersionCurrent && v.State != dsv.VersionDestroyed
+		earlier := secret
+		earlier.Number = v.Version
+		return earlier, v.State != dsv.VersionCurrent && v.State != dsv.VersionDestroyed
 	}), err
 }
 
@@ -114,8 +154,20 @@ func (r *Reader) get(ctx context.Context, v Version) ([]Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	mark := match.MarkOf(found.Labels)
-	return []Version{{Path: v.Path, Number: found.Version, Live: found.State == dsv.VersionCurrent, Value: found.Value, Mark: mark}}, nil
+	v.Mark = match.MarkOf(found.Labels)
+	return []Version{v.with(found)}, nil
+}
+
+func (v Version) with(found dsv.Found) Version {
+	v.Number = found.Version
+	v.Live = found.State == dsv.VersionCurrent
+	v.Value = found.Value
+	return v
+}
+
+// concernsAll reports whether all other calls would get an error too.
+func concernsAll(err error) bool {
+	return dsv.KindOf(err) == dsv.KindUnauthenticated || dsv.CodeOf(err) == client.CodeUnreachable
 }
 
 // collect calls fetch for each version, and joins the results in order.
@@ -124,11 +176,11 @@ func (r *Reader) collect(ctx context.Context, all []Version, fetch func(context.
 	answers := make([][]Version, len(all))
 	errs := make([]error, len(all))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(8)
+	group.SetLimit(maxConcurrent)
 	for i, v := range all {
 		group.Go(func() error {
 			answers[i], errs[i] = fetch(ctx, v)
-			if dsv.KindOf(errs[i]) == dsv.KindUnauthenticated || dsv.CodeOf(errs[i]) == client.CodeUnreachable {
+			if concernsAll(errs[i]) {
 				return errs[i]
 			}
 			return ctx.Err()

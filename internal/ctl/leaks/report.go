@@ -57,8 +57,10 @@ type Report struct {
 	// Mislabeled are the secrets whose label not-secret does not match their current value.
 	Mislabeled []string `json:"mislabeled,omitempty"`
 
-	// Histories are the repositories that were met on the way, and whose history takes a scan of its own.
-	Histories []string `json:"histories_not_searched,omitempty"`
+	// ShortNames name what Short counts, and the values that have a line which is too short.
+	ShortNames []string `json:"too_short_names,omitempty"`
+	// Ordinary names the settings and samples that were skipped, since they are no secrets.
+	Ordinary []string `json:"ordinary,omitempty"`
 }
 
 // maxFindings bounds the memory of a report. Beyond it, only the first location of each value is listed.
@@ -69,6 +71,8 @@ type results struct {
 	Report
 	room   int            // how many findings are listed before only new values are
 	counts map[Source]int // of the locations of each value, listed or not
+
+	isLacking bool // they stand for a commit of a submodule that was not searched
 }
 
 func (r *results) add(f Finding) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/dsvault/dsv/internal/ctl/leaks/unpack"
 	"github.com/dsvault/dsv/internal/ctl/match"
@@ -14,39 +15,28 @@ type Scan struct {
 	results
 	ExceptPaths ExceptPaths
 
-	matcher *match.Matcher
-	sources []Source // of the matcher's values
-	walker  *unpack.Walker
+	matcher   *match.Matcher
+	sources   []Source // of the matcher's values
+	walker    *unpack.Walker
+	histories []*history
 }
 
-// NewScan returns a scan for the values of versions.
-func NewScan(versions []Version, except Except) *Scan {
+// NewScan returns a scan for the values of versions. Call [Scan.Finish] after the last input.
+func NewScan(versions []Version, wanted Wanted) *Scan {
 	s := &Scan{walker: new(unpack.Walker)}
 	s.results = results{Report: Report{Findings: []Finding{}, Unread: []Unread{}}, room: maxFindings}
 	var values []match.Part
-	seen := map[Source]bool{}
 	for _, v := range versions {
-		whole := v.source(match.Part{})
-		if seen[whole] {
-			continue
-		}
-		seen[whole] = true
 		if v.Live && v.Mark.Misses(v.Value) {
 			s.Mislabeled = append(s.Mislabeled, v.Path.String())
 		}
-		for _, part := range except.parts(v) {
-			switch {
-			case v.Mark.Covers(part):
-				s.NotSecret++
-			case part.Text.Len() < match.MinLength:
-				s.Short++
-			default:
-				values = append(values, part)
-				s.sources = append(s.sources, v.source(part))
-			}
+		for _, part := range wanted.parts(v, &s.Report) {
+			values = append(values, part)
+			s.sources = append(s.sources, v.source(part))
 		}
 	}
-	s.Values = len(values)
+	s.ShortNames = slices.Compact(slices.Sorted(slices.Values(s.ShortNames)))
+	s.Ordinary = slices.Compact(slices.Sorted(slices.Values(s.Ordinary)))
 	s.matcher = match.New(values)
 	return s
 }

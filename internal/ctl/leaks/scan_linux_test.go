@@ -57,7 +57,7 @@ func benchmarkScan(b *testing.B, value func(int) []byte, filler func() []byte) {
 		block = append(block, filler()...)
 	}
 	start, _ := usage(b)
-	scan := NewScan(versions, nil)
+	scan := NewScan(versions, Wanted{})
 	ready, _ := usage(b)
 	const blocks = 256
 	for b.Loop() {

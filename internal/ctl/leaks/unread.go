@@ -8,8 +8,8 @@ import (
 )
 
 // AuditedReadsHelp is a paragraph for the help of the commands that read values in order to compare them.
-const AuditedReadsHelp = `These reads are audited like any other. So audit unused no longer lists those
-secrets, and a rotation that waits for readers also waits for this token.`
+const AuditedReadsHelp = `These reads are audited as a scan. They count for audit exposed and audit unused,
+but leave nobody behind, so no rotation waits for them.`
 
 // ExceptValuesUsage is the usage of --except for the commands that compare values.
 const ExceptValuesUsage = "leave out these secrets or fields, like LOG_* or DB#host"

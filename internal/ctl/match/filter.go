@@ -6,6 +6,27 @@ import (
 	"unicode/utf8"
 )
 
+// The filters load wordSize bytes at a time, of which headMask keeps the first MinLength.
+const (
+	wordSize = 8
+	headMask = 1<<(8*MinLength) - 1
+)
+
+// headOf returns the first MinLength bytes of a text, the first in the lowest byte.
+func headOf(text []byte) uint64 {
+	if len(text) >= wordSize {
+		return binary.LittleEndian.Uint64(text) & headMask
+	}
+	var word [wordSize]byte
+	copy(word[:], text[:MinLength])
+	return binary.LittleEndian.Uint64(word[:])
+}
+
+// prefixKey returns the key in filter.prefixes for the first length bytes of a word.
+func prefixKey(word uint64, length int) uint64 {
+	return word << uint(8*(wordSize-min(length, MinLength)))
+}
+
 // filter rules out positions. A value can only begin where its first MinLength bytes stand unchanged, or where fewer
 // of them are followed by an escape.
 type filter struct {
@@ -34,10 +55,10 @@ func newFilter(patterns []pattern, a *alphabet) *filter {
 	var early [256]bool // the bytes within the first MinLength of a value, in UTF-8 and in Latin-1
 	earlyRunes := map[rune]bool{}
 	for _, p := range patterns {
-		head := binary.LittleEndian.Uint64(p.text)
+		head := headOf(p.text)
 		f.heads.add(head)
 		for i, b := range p.text[:MinLength] {
-			f.prefixes.add(head << (8 * i))
+			f.prefixes.add(prefixKey(head, i+1))
 			early[b] = true
 			if r, size := utf8.DecodeRune(p.text[i:]); size > 1 {
 				earlyRunes[r] = true
@@ -86,8 +107,8 @@ func (f *filter) addWide(r rune) {
 // next returns the first position from i on that needs a closer look, or else the last one.
 // run is the number of characters of base64 directly before the position, which is counted on the way.
 func (f *filter) next(text []byte, i, run int) (_, _ int) {
-	for ; i+MinLength <= len(text); i++ {
-		head := binary.LittleEndian.Uint64(text[i : i+MinLength])
+	for ; i+wordSize <= len(text); i++ {
+		head := binary.LittleEndian.Uint64(text[i:i+wordSize]) & headMask
 		signs := f.pairs[uint16(head)]
 		if signs > signSextet || run == minSextets || f.heads.has(head) {
 			break
@@ -104,10 +125,10 @@ func (f *filter) next(text []byte, i, run int) (_, _ int) {
 	return i, run
 }
 
-// before returns the MinLength bytes before a position, the last in the highest byte.
+// before returns the wordSize bytes before a position, the last in the highest byte.
 func before(text []byte, end int) (key uint64) {
-	if end >= MinLength {
-		return binary.LittleEndian.Uint64(text[end-MinLength:])
+	if end >= wordSize {
+		return binary.LittleEndian.Uint64(text[end-wordSize:])
 	}
 	for _, b := range text[:end] {
 		key = key>>8 | uint64(b)<<56

@@ -1,9 +1,6 @@
 package match
 
-import (
-	"encoding/binary"
-	"slices"
-)
+import "slices"
 
 // minNibbles is the number of characters that the shortest value takes up in hexadecimal.
 const minNibbles = 2 * MinLength
@@ -67,7 +64,7 @@ func (l *layer) searchNibbles(run *base64Run, digits []byte, first int, isOpen b
 func (l *layer) mayHaveValue(decoded []byte) bool {
 	const notASCII = 0x8080808080808080
 	for ; len(decoded) >= MinLength; decoded = decoded[1:] {
-		if head := binary.LittleEndian.Uint64(decoded); head&notASCII == 0 || l.matcher.filter.heads.has(head) {
+		if head := headOf(decoded); head&notASCII == 0 || l.matcher.filter.heads.has(head) {
 			return true
 		}
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // MinLength is the length in bytes of the shortest value that is matched. Shorter ones occur in any text.
-const MinLength = 8
+const MinLength = 6
 
 // These limits bound the time and the memory of a search. docs/reference/encodings.md states them.
 const (

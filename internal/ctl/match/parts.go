@@ -17,17 +17,16 @@ import (
 // Part is a value, or a piece of it that is a secret by itself.
 type Part struct {
 	Field string     // in a JSON value, with dots between the levels; "" outside of one
-	Piece string     // one of the constants below; "" for all of the value or field
+	Piece string     // a constant below, or a line with its number; "" for all of the value or field
 	Text  dsv.Secret // never empty
 }
 
 // These are the pieces of a value or field.
 const (
 	URLPassword = "password of the URL"
-	// KeyLine is the middle line of a private key in PEM. It finds the key where each line has a prefix, as in a
-	// log. The first and the last line can be the same in different keys.
+	// KeyLine is the middle line of a private key in PEM. It tells the key however the other lines
+	// were changed. The first and the last line can be the same in different keys.
 	KeyLine = "line of the key"
-	anyLine = "line"
 )
 
 // Name returns how a message names this part of a secret.
@@ -48,9 +47,12 @@ func (p Part) Lines() (lines []Part) {
 	if !bytes.Contains(text, []byte("\n")) || json.Valid(text) {
 		return nil
 	}
+	number := 0
 	for line := range bytes.Lines(text) {
+		number++
 		if line = bytes.TrimSpace(line); len(line) >= MinLength || bytes.ContainsFunc(line, isLetterOrDigit) {
-			lines = append(lines, Part{Field: p.Field, Piece: anyLine, Text: dsv.SecretOf(line)})
+			piece := "line " + strconv.Itoa(number)
+			lines = append(lines, Part{Field: p.Field, Piece: piece, Text: dsv.SecretOf(line)})
 		}
 	}
 	return lines

@@ -98,7 +98,7 @@ func (l *layer) search(text []byte, final bool, evidence int) {
 		if signs > signSextet || run == minSextets {
 			l.examine(i, run, signs)
 		}
-		if i+MinLength <= len(text) && f.heads.has(binary.LittleEndian.Uint64(text[i:])) {
+		if i+MinLength <= len(text) && f.heads.has(headOf(text[i:])) {
 			l.walk(i)
 		}
 		run = (run + 1) & -int(signs&signSextet)
@@ -149,7 +149,7 @@ func (l *layer) walkUpTo(pos int, next uint64, count int) {
 	previous := before(l.text, pos)
 	for length := min(pos, MinLength-1); length >= 0; length-- {
 		head := previous>>uint(64-8*length) | next<<uint(8*length)
-		if length+count == 0 || prefixes.has(head<<uint(8*max(0, MinLength-length-count))) {
+		if length+count == 0 || prefixes.has(prefixKey(head, length+count)) {
 			l.walk(pos - length)
 		}
 	}

@@ -119,7 +119,7 @@ name it and exit with code 6.
 	cmd.Flags().Var(&flags.writtenBefore, "written-before", "only secrets whose value was last written in this cluster before this time: "+cmdutil.InstantForms)
 	flags.ConsistencyFlag(cmd)
 	flags.TakesNamedLayers(a, cmd)
-	return cmd
+	return a.Scanning(cmd)
 }
 
 // checkComplete returns the exit code for a list that lacks protected secrets, which lookup.Names has named.

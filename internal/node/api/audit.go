@@ -4,10 +4,12 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/audit/readers"
 )
 
 // beginAudit creates the audit recorder of a request. It takes the client's address from the connection, because a
@@ -15,6 +17,9 @@ import (
 func (c *Call) beginAudit() {
 	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
 	c.recorder = c.server.cfg.Audit.NewRecorder(address, c.ID)
+	if strings.HasSuffix(c.R.UserAgent(), readers.ScanAgent) {
+		c.recorder.MarkScan()
+	}
 	if c.Route.Guard == Signed { // A signed request has no session to carry the recorder.
 		c.R = c.R.WithContext(audit.WithRecorder(c.R.Context(), c.recorder))
 	}

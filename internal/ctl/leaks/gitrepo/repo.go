@@ -19,19 +19,25 @@ type Repo struct {
 	ctx    context.Context
 	dir    string
 	env    []string
-	shared string // the folder of what all its work trees share
-	reader *batch // nil before the first Read, and after git has given up
+	flags  []string // for each git command
+	shared string   // the folder of what all its work trees share
+	reader *batch   // nil before the first Read, and after git has given up
 
 	largeFiles string // the folder of Git LFS, once it was needed
 }
 
 // Open opens the repository in a folder. For ".", that is the one which git would use, also in a hook or a subfolder.
 func Open(ctx context.Context, dir string) (*Repo, error) {
-	r := &Repo{ctx: ctx, dir: dir, env: os.Environ()}
+	r := &Repo{ctx: ctx, dir: dir, env: os.Environ(), flags: []string{"-C", dir, "-c", "core.fsmonitor="}}
 	if filepath.Clean(dir) != "." {
 		if err := r.confine(); err != nil {
 			return nil, err
 		}
+	}
+	isNamed := func(variable string) bool { return strings.HasPrefix(variable, "GIT_DIR=") }
+	if IsGitDir(dir) && !slices.ContainsFunc(r.env, isNamed) {
+		// With safe.bareRepository=explicit, git does not look for a bare repository by itself.
+		r.flags = append(r.flags, "--git-dir=.")
 	}
 	// An older git ignores GIT_NO_LAZY_FETCH, but finds no protocol to fetch with.
 	r.env = append(r.env, "GIT_NO_LAZY_FETCH=1", "GIT_ALLOW_PROTOCOL=none", "GIT_NO_REPLACE_OBJECTS=1", "GIT_OPTIONAL_LOCKS=0", "LC_ALL=C")
@@ -39,6 +45,23 @@ func Open(ctx context.Context, dir string) (*Repo, error) {
 	r.shared, err = r.path("--git-common-dir")
 	return r, err
 }
+
+// IsGitDir reports whether a folder is a bare repository, or the .git of a work tree.
+func IsGitDir(dir string) bool {
+	head, err := os.Stat(filepath.Join(dir, "HEAD"))
+	if err != nil || !head.Mode().IsRegular() {
+		return false
+	}
+	return isFolder(filepath.Join(dir, "refs")) && isFolder(filepath.Join(dir, "objects"))
+}
+
+func isFolder(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// Storage returns the folder that has the objects, and that all work trees share.
+func (r *Repo) Storage() string { return r.shared }
 
 // confine keeps git from taking another repository: one that the environment names, or one above the folder.
 func (r *Repo) confine() error {
@@ -49,7 +72,8 @@ func (r *Repo) confine() error {
 	local := strings.Fields(list)
 	r.env = slices.DeleteFunc(r.env, func(variable string) bool {
 		name, _, _ := strings.Cut(variable, "=")
-		return slices.Contains(local, name) && !strings.HasPrefix(name, "GIT_CONFIG")
+		isLocal := slices.Contains(local, name) || strings.HasPrefix(name, mergedPrefix)
+		return isLocal && !strings.HasPrefix(name, "GIT_CONFIG")
 	})
 	absolute, err := filepath.Abs(r.dir)
 	if err != nil {
@@ -61,7 +85,7 @@ func (r *Repo) confine() error {
 }
 
 func (r *Repo) command(args ...string) (*exec.Cmd, *bytes.Buffer) {
-	cmd := exec.CommandContext(r.ctx, "git", append([]string{"-C", r.dir, "-c", "core.fsmonitor="}, args...)...)
+	cmd := exec.CommandContext(r.ctx, "git", slices.Concat(r.flags, args)...)
 	stderr := new(bytes.Buffer)
 	cmd.Env = r.env
 	cmd.Stderr = stderr
@@ -97,22 +121,20 @@ func (r *Repo) path(args ...string) (string, error) {
 	return path, err
 }
 
-// Gaps returns why the repository has only a part of its history, if it has.
-func (r *Repo) Gaps() (reasons []error) {
-	switch shallow, err := r.output("rev-parse", "--is-shallow-repository"); {
-	case err != nil:
-		reasons = append(reasons, err)
-	case shallow != "false":
-		reasons = append(reasons, errors.New("it is a shallow clone, which lacks older commits: run git fetch --unshallow first"))
+// Submodules returns the paths of the submodules that are checked out, relative to the folder.
+func (r *Repo) Submodules() (paths []string) {
+	list, _ := r.output("ls-files", "--stage", "-z", "--", ":/") // A bare repository has none.
+	for record := range strings.SplitSeq(list, "\x00") {
+		mode, _, _ := strings.Cut(record, " ")
+		_, path, _ := strings.Cut(record, "\t")
+		if !(Entry{Mode: mode}).IsSubmodule() {
+			continue
+		}
+		if _, err := os.Stat(filepath.Join(r.dir, path, ".git")); err == nil {
+			paths = append(paths, path)
+		}
 	}
-	// Git fails if no setting matches.
-	if partial, _ := r.output("config", "--get-regexp", `^(extensions\.partialclone|remote\..*\.promisor)$`); partial != "" {
-		return append(reasons, errors.New("it is a partial clone, which lacks objects: scan a clone that was made without --filter"))
-	}
-	if _, err := r.output("rev-list", "--objects", "--all", "--quiet"); err != nil {
-		reasons = append(reasons, fmt.Errorf("it lacks objects of its history, so run git fsck: %w", err))
-	}
-	return reasons
+	return paths
 }
 
 // Refs returns the names of all branches, tags and other references.

@@ -59,12 +59,32 @@ func (r *Repo) parents() ([]string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return append([]string{head}, strings.Fields(string(merged))...), nil
+	if err == nil {
+		return append([]string{head}, strings.Fields(string(merged))...), nil
+	}
+	return append([]string{head}, r.announcedParents()...), nil
+}
+
+// mergedPrefix and the ID of a commit name a variable that git merge sets for each commit it merges.
+const mergedPrefix = "GITHEAD_"
+
+// announcedParents returns the commits that are being merged while the hook pre-merge-commit runs.
+// Git writes MERGE_HEAD only after that hook.
+func (r *Repo) announcedParents() (ids []string) {
+	for _, variable := range r.env {
+		name, _, _ := strings.Cut(variable, "=")
+		if id, isParent := strings.CutPrefix(name, mergedPrefix); isParent {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func (r *Repo) changesSince(parent string) (changes []Change, _ error) {
 	diff := func(renames string) (string, error) {
-		return r.output("diff-index", "--cached", "--raw", "-z", "--no-abbrev", "--ita-invisible-in-index", "--ignore-submodules=none",
+		// Without -r, a folder outside the cone of a sparse index is a single entry.
+		return r.output("diff-index", "--cached", "-r", "--raw", "-z", "--no-abbrev",
+			"--ita-invisible-in-index", "--ignore-submodules=none",
 			renames, "--end-of-options", parent, "--")
 	}
 	list, err := diff("--find-renames")

@@ -18,9 +18,13 @@ import (
 const (
 	// MaxDepth is how many levels are opened within each other. A .tar.gz has two.
 	MaxDepth = 12
-	// An input may unpack to FreeExpansion bytes, and to MaxRatio more for each of its own that was read so far.
+	// All inputs of a walker together may unpack to FreeExpansion bytes, and to MaxRatio more for
+	// each of their own that was read so far.
 	FreeExpansion = 128 << 20
 	MaxRatio      = 200
+	// lateRatio replaces MaxRatio once an input has exceeded the limit. Ordinary files after it are
+	// still opened, while further bombs cost little.
+	lateRatio = 20
 
 	// Separator stands between the name of an archive and that of its member.
 	Separator = "!"
@@ -37,7 +41,8 @@ const (
 
 var (
 	errTooDeep  = fmt.Errorf("it is packed more than %d levels deep: unpack it, and scan its contents", MaxDepth)
-	errTooLarge = fmt.Errorf("it unpacks to more than %d MiB plus %d times its size: if you trust it, unpack it and scan its contents",
+	errTooLarge = fmt.Errorf("the inputs together unpack to more than %d MiB plus %d times their size: "+
+		"scan it by itself, or if you trust it, unpack it and scan its contents",
 		FreeExpansion>>20, MaxRatio)
 )
 
@@ -51,9 +56,12 @@ type Visitor interface {
 	Unread(name string, reason error)
 }
 
-// Walker walks one stream after another. Its zero value is ready for use.
+// Walker walks one stream after another, within one limit for all. Its zero value is ready for use.
 type Walker struct {
 	buffers [MaxDepth + 1]*bufio.Reader
+
+	spent       int64 // of FreeExpansion; negative if the inputs have earned more than they used
+	hasExceeded bool
 }
 
 // walk is the state that the levels of one input share.
@@ -67,9 +75,14 @@ type walk struct {
 
 // Walk passes all that input contains to v, and returns how many bytes it has read.
 func (w *Walker) Walk(ctx context.Context, name string, input io.Reader, v Visitor) int64 {
-	state := &walk{Walker: w, ctx: ctx, visitor: v, budget: FreeExpansion}
-	counted := &metered{input, func(n int) { state.budget += int64(n) * MaxRatio }, 0}
+	state := &walk{Walker: w, ctx: ctx, visitor: v, budget: FreeExpansion - w.spent}
+	ratio := int64(MaxRatio)
+	if w.hasExceeded {
+		ratio = lateRatio
+	}
+	counted := &metered{input, func(n int) { state.budget += int64(n) * ratio }, 0}
 	err := state.read(name, counted, 0)
+	w.spent = FreeExpansion - max(state.budget, 0)
 	if state.stopped != nil {
 		err = state.stopped
 	}
@@ -83,6 +96,7 @@ func (w *walk) charge(bytes int) {
 	w.budget -= int64(bytes)
 	if w.budget < 0 {
 		w.stopped = errTooLarge
+		w.hasExceeded = true
 	}
 }
 

@@ -69,6 +69,7 @@ var walker Walker
 
 func walkOf(input io.Reader) *seen {
 	s := new(seen)
+	walker = Walker{buffers: walker.buffers}
 	walker.Walk(context.Background(), "in", input, s)
 	return s
 }
@@ -356,6 +357,21 @@ func TestABombIsRefusedAfterTheLimit(t *testing.T) {
 		if got := walkOf(bytes.NewReader(gzipped(content))); !slices.Equal(got.unread, []string{"in: " + errTooLarge.Error()}) {
 			t.Errorf("%s: %q", name, got.unread)
 		}
+	}
+}
+
+func TestOneLimitHoldsForAllInputs(t *testing.T) {
+	// Each of these is within the limit by itself.
+	archive := gzipped(bytes.Repeat([]byte("."+gzipMagic), FreeExpansion/trialCost*2/3))
+	var all Walker
+	got := new(seen)
+	for _, name := range []string{"first", "second", "third"} {
+		all.Walk(t.Context(), name, bytes.NewReader(archive), got)
+	}
+	all.Walk(t.Context(), "ordinary", bytes.NewReader(gzipped([]byte(value))), got)
+	want := []string{"second: " + errTooLarge.Error(), "third: " + errTooLarge.Error()}
+	if !slices.Equal(got.unread, want) || len(got.found) != 1 {
+		t.Errorf("unread %q, found %q", got.unread, got.found)
 	}
 }
 
