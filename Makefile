@@ -231,6 +231,10 @@ test-readers: ## rendered .env files and templates with the programs they are fo
 test-ui: ## the console in Chromium, on five real nodes (Node.js 26; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
 	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/ui/run.sh
 
+.PHONY: test-git
+test-git: ## dsvctl scan with a current git from conda-forge
+	tests/interop/git/run.sh
+
 .PHONY: test-windows
 test-windows: ## dsvctl.exe and the Go client under Wine (root on Debian installs it)
 	tests/interop/windows/run.sh

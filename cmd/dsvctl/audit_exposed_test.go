@@ -19,7 +19,7 @@ func TestCompare(t *testing.T) {
 
 func TestLeaksEndToEnd(t *testing.T) {
 	long.Only(t)
-	for _, names := range []string{"compare/compare", "cluster/scan cluster/mask"} {
+	for _, names := range []string{"compare/compare", "cluster/scan cluster/scan_audit cluster/mask"} {
 		t.Run(names, func(t *testing.T) {
 			c, params := scriptCluster(t, "/")
 			testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/", names)))

@@ -12,7 +12,8 @@ import (
 )
 
 // getAll reads versions in batches. A batch gives all or none, so the versions of one that fails are
-// read singly: one may be denied or gone, or all may be too large together.
+// read singly: one may be denied or gone, all may be too large together, or a node of release 0.6
+// may refuse two versions of one key.
 func (r *Reader) getAll(ctx context.Context, wanted []Version) ([]Version, error) {
 	batches := batchesOf(wanted)
 	answers := make([][]Version, len(batches))

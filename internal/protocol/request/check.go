@@ -32,14 +32,22 @@ func CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta, authorize Authorizer) er
 	if len(ops) == 0 {
 		return dsv.Invalid("operations", "is missing or empty")
 	}
-	seen := make(map[dsv.Key]bool, len(ops))
+	type target struct {
+		key     dsv.Key
+		version uint64 // Gets may ask for several versions of one key.
+	}
+	seen := make(map[target]bool, len(ops))
 	size := 0
 	for i, op := range ops {
 		err := checkOp(ns, op, authorize)
 		size += op.Value.Len()
+		own := target{key: op.Key}
+		if op.Kind == dsv.OpGet {
+			own.version = op.Version
+		}
 		switch {
 		case err != nil:
-		case seen[op.Key]:
+		case seen[own]:
 			err = dsv.Invalid("key", "appears in two operations: use each key once in a batch")
 		case (op.Kind == dsv.OpGet) != (ops[0].Kind == dsv.OpGet):
 			err = dsv.Invalid("op", "mixes gets with writes: send two batches")
@@ -49,7 +57,7 @@ func CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta, authorize Authorizer) er
 		if err != nil {
 			return dsv.AtIndex(err, i+1)
 		}
-		seen[op.Key] = true
+		seen[own] = true
 	}
 	if slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.MovedTo != "" }) {
 		return dsv.Invalid("moved_to", "is not allowed in a batch: purge each secret by itself")

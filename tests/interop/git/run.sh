@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source tests/kit/once.sh
-tools=$PWD/.build/tools
+tools=$PWD/.build
 
 once git micromamba create --quiet --yes --prefix "$tools/git" -c conda-forge "$(tests/kit/pinned.sh conda git)"
 export PATH=$tools/git/bin:$PATH
