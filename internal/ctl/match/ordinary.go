@@ -45,14 +45,16 @@ var (
 
 var (
 	// settingNames are the last words of the names of settings.
-	settingNames = wordSet(`adapter address algorithm backend bucket channel charset connection
-		context dialect dir directory disk domain driver encoding engine env environment folder format
-		from host hostname hosts image kind lang language level locale mailer method model module name
-		namespace origin origins path port prefix profile profiles project protocol provider queue
-		region schema scheme sender stack stage timeout timezone title type tz user username version
-		volume zone`)
+	settingNames = wordSet(`adapter address algorithm audience backend bucket channel charset collection
+		color connection context country currency dialect dir directory disk domain driver encoding
+		engine env environment folder format from host hostname hosts image issuer kind lang language
+		level locale mailer method model module name namespace origin origins output path policy port
+		prefix profile profiles project protocol provider queue region role schema scheme scope scopes
+		sender stack stage strategy table theme timeout timezone title transport type tz user username
+		version volume zone`)
 	// vagueNames are such words only after another.
-	vagueNames = wordSet(`app client cluster database db email file server service store`)
+	vagueNames = wordSet(`app client cluster database db email file group index mode server service
+		storage store`)
 	// secretWords keep a name from being that of a setting, wherever they stand in it.
 	secretWords = wordSet(`auth key pin pw seed token`)
 
@@ -60,6 +62,11 @@ var (
 	commonValues = wordSet(`database default development disabled elasticsearch enabled mariadb
 		memcached minioadmin mongodb postgres postgresql production rabbitmq sqlite sqlite3 staging
 		testing`)
+
+	// commonModes are the words that settings of any name have. A password may be one of them too.
+	commonModes = wordSet(`always console cookie daily disable docker english latest master memory
+		normal prefer pretty private public require simple single stable stderr stdout strict verbose
+		warning`)
 
 	// sampleWords are the words that placeholders are made of.
 	sampleWords = strings.Fields(`a access an api app auth change changeit client database db dev
@@ -95,14 +102,15 @@ func isSetting(name, value string) bool {
 	switch {
 	case NamesSecret(name):
 		return false
-	case commonValues[value], nobodysHost().MatchString(value):
+	case commonValues[value], commonModes[value], nobodysHost().MatchString(value):
 		return true
 	case strings.Contains(value, "://"):
 		address, err := url.Parse(value)
 		return err == nil && address.User == nil && isPlainAddress(address)
 	}
 	words := wordsOf(name)
-	hintsAtSecret := slices.ContainsFunc(words, func(word string) bool { return secretWords[word] })
+	hintsAtSecret := NamesSecret(value) ||
+		slices.ContainsFunc(words, func(word string) bool { return secretWords[word] })
 	if len(words) == 0 || hintsAtSecret || login().MatchString(value) || !plainWords().MatchString(value) {
 		return false
 	}

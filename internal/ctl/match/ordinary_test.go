@@ -14,7 +14,7 @@ func TestWhatIsNoSecret(t *testing.T) {
 			"DB_HOST=localhost", "ANYTHING=127.0.0.1", "DB_TYPE=postgres", "MODE=development",
 			"QUEUE_DRIVER=beanstalkd", "AWS_REGION=us-east-1", "appName=My Shop", "POSTGRES_DB=shop_dev",
 			"BASE_URL=http://localhost:3000", "CACHE=redis://redis:6379/1", "API=https://api.vendor.com/v1",
-			"ADMIN=admin@example.com",
+			"ADMIN=admin@example.com", "CACHE=memory",
 		},
 		"sample": {
 			"DB_PASSWORD=postgres", "SECRET_KEY=changethis", "JWT_SECRET=secret", "SALT=generateme",
@@ -23,7 +23,8 @@ func TestWhatIsNoSecret(t *testing.T) {
 		},
 		"secret": {
 			"PASSWORD=hunter2", "PASSWORD=sunshine", "PASSWORD=password1", "PASSWORD=Password!", "PIN=123456",
-			"PASSWORD=localhost", "PASSWORD=correct-horse-battery-staple", "SECRET=my-secret", "WIFI=sunshine",
+			"PASSWORD=localhost", "PASSWORD=master", "APP_NAME=my-secret",
+			"PASSWORD=correct-horse-battery-staple", "SECRET=my-secret", "WIFI=sunshine",
 			"DB=sunshine", "PROD_DB=hunter2", "PW_DATABASE=sunshine", "DB_USER=Zq81xWv4", "DB_USER=alice:sunshine",
 			"DB_CONNECTION=scott/tiger@orcl", "URL=postgres://app:hunter2@localhost/shop",
 			"URL=http://localhost/?password=sunshine", "URL=https://Zq81xWv4@example.com",

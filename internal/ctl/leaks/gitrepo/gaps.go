@@ -54,6 +54,7 @@ type remote struct {
 	sources  []string // the left sides of its refspecs; a bare clone has none
 	excludes bool     // it has a negative refspec
 	noTags   bool
+	hasURL   bool
 }
 
 // remotes returns the remotes, with origin as the first.
@@ -66,6 +67,8 @@ func (r *Repo) remotes() (all []remote) {
 		m := byName[name]
 		m.name = name
 		switch {
+		case setting == "url":
+			m.hasURL = true
 		case setting == "tagopt":
 			m.noTags = value == "--no-tags"
 		case setting == "fetch" && strings.HasPrefix(value, "^"):
@@ -76,6 +79,8 @@ func (r *Repo) remotes() (all []remote) {
 		}
 		byName[name] = m
 	}
+	// The user's own configuration may have settings for a remote that this repository lacks.
+	maps.DeleteFunc(byName, func(_ string, m remote) bool { return !m.hasURL })
 	if origin, exists := byName["origin"]; exists {
 		all = append(all, origin)
 		delete(byName, "origin")

@@ -82,7 +82,7 @@ func (w *Walker) Walk(ctx context.Context, name string, input io.Reader, v Visit
 	}
 	counted := &metered{input, func(n int) { state.budget += int64(n) * ratio }, 0}
 	err := state.read(name, counted, 0)
-	w.spent = FreeExpansion - max(state.budget, 0)
+	w.spent = FreeExpansion - max(state.budget, MaxDepth*levelCost) // A tiny input earns less than its levels cost.
 	if state.stopped != nil {
 		err = state.stopped
 	}
