@@ -344,6 +344,8 @@ type HistoryEntry struct {
 	Author     string      `json:"author,omitempty"`
 	AuthorName string      `json:"author_name,omitempty"` // as in LastChange
 	Changes    []KeyChange `json:"changes"`               // in byte order of their keys
+
+	Inherits *InheritsChange `json:"inherits,omitempty"` // a change of the namespace's layers, which has no Changes
 }
 
 // KeyChange is one change of a [HistoryEntry].

@@ -111,6 +111,10 @@ const (
 	CodePathDecoded Code = "path_decoded"
 
 	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
+
+	CodeOtherLayers      Code = "other_layers"       // 409: the environment has recorded other layers than the request names
+	CodeUnusedLayer      Code = "unused_layer"       // 404: the last of the layers that the request names has never had a secret
+	CodeReadersLockedOut Code = "readers_locked_out" // 409: a reader of the environment may not read one of its new layers
 )
 
 // Codes returns the codes above. A later release may answer with others.
@@ -122,7 +126,7 @@ func Codes() []Code {
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
 		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked, CodePathDecoded,
-		CodeLogClockAhead,
+		CodeLogClockAhead, CodeOtherLayers, CodeUnusedLayer, CodeReadersLockedOut,
 	}
 }
 

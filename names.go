@@ -60,6 +60,12 @@ func (n Namespace) String() string { return n.s }
 // MarshalText is String.
 func (n Namespace) MarshalText() ([]byte, error) { return []byte(n.s), nil }
 
+// UnmarshalText is ParseNamespace.
+func (n *Namespace) UnmarshalText(text []byte) (err error) {
+	*n, err = ParseNamespace(string(text))
+	return err
+}
+
 // IsZero reports whether n is the zero value.
 func (n Namespace) IsZero() bool { return n.s == "" }
 

@@ -42,6 +42,10 @@ type Holders interface {
 type extendedHolders interface {
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 
+	SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o WriteOptions) error
+	// AllowsAll reports whether the token may list all keys of a namespace, and with values read them too.
+	AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error)
+
 	// Login gets an end-to-end pass, and returns it with its Holders. It needs no token.
 	Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, Holders, error)
 	// As returns the Holders of another token. Like the result of Login, it keeps what is known of the cluster.
@@ -213,6 +217,17 @@ func atHolders[T any](ctx context.Context, c *Client, op, name string, do func(c
 	}
 	_, err = c.do(ctx, q)
 	return out, err
+}
+
+// atExtendedHolders is atHolders for a method of extendedHolders.
+func atExtendedHolders[T any](ctx context.Context, c *Client, op string, ns dsv.Namespace, do func(context.Context, extendedHolders) (T, error)) (T, error) {
+	return atHolders(ctx, c, op, ns.String(), func(ctx context.Context, h Holders) (out T, _ error) {
+		extended, ok := h.(extendedHolders)
+		if !ok {
+			return out, ErrNeedsGateway
+		}
+		return do(ctx, extended)
+	})
 }
 
 func (c *Client) readAtHolders(ctx context.Context, op string, p dsv.Path, o *dsv.ReadOptions, value bool) (dsv.Found, error) {

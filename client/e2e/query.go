@@ -43,6 +43,10 @@ func (s *session) Query(ctx context.Context, target string, header http.Header) 
 	case "/v1/ns/{ns}/secrets/{key}/shards":
 		key, _ := url.PathUnescape(path.Base(path.Dir(u.EscapedPath()))) // EscapedPath is well-formed.
 		return s.shards(ctx, m, ns, key)
+	case e2e.PathInherits, e2e.PathEnvironments:
+		if err := s.requireInherits(ctx); err != nil {
+			return nil, nil, err
+		}
 	case "/v1/ns/{ns}/mount":
 		ns = meta.MountHome(ns)
 	}

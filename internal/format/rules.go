@@ -59,5 +59,6 @@ const (
 	Events       Rule = 9 // A binding admits only those events of GitHub that insiders trigger, or that it names.
 	Renew        Rule = 9 // There is RENEW, the result of a KEEP has its version's dates, and a batch compares its values.
 	GroupedBatch Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
+	Inherits     Rule = 9 // A namespace may record the layers that it inherits from.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 )

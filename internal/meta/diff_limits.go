@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"bytes"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -38,7 +37,7 @@ func (l *LimitRows) Add(chunk *metapb.Chunk) {
 		}
 		switch key[prefixLen-1] {
 		case kindLimits:
-			if ns, err := dsv.ParseNamespace(string(bytes.TrimSuffix(key[prefixLen:], []byte{0}))); err == nil {
+			if ns, err := namespaceOfLimits(key); err == nil {
 				l.encoded[ns.String()] = string(r.GetValue())
 				l.namespaces = append(l.namespaces, ns.String())
 			}

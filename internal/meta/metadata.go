@@ -113,6 +113,10 @@ func (m *machine) setLimits(t *transaction, out *metapb.TxRow) ([]*opState, erro
 	case onlyLock && old != nil:
 		after.SyncMark = old.SyncMark
 	}
+	if inheritance := m.inheritanceAfter(old.GetInheritance(), t); inheritance != nil {
+		after = cmp.Or(after, new(metapb.Limits))
+		after.Inheritance = inheritance
+	}
 	out.State = metapb.TxState_COMMITTED
 	out.Results = []*metapb.OpResult{{Kind: op.GetKind()}}
 	return []*opState{{op: op}}, m.replace(limitsKey(m.p, t.NS), after)

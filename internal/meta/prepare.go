@@ -92,6 +92,9 @@ func (p *Prepare) Void(c Config) string {
 		if hasPlainValues(op) && !c.Level.Has(format.PlainValues) {
 			return VoidMalformed
 		}
+		if InheritsOf(op) != nil && (!c.Level.Has(format.Inherits) || !validInherits(p.NS, op)) {
+			return VoidMalformed
+		}
 		if needsRenew(op) && !c.Level.Has(format.Renew) {
 			return VoidMalformed
 		}
@@ -110,7 +113,7 @@ func (p *Prepare) Path(op int) dsv.Path { return dsv.Path{NS: p.NS, Key: p.Keys[
 
 // validInherited reports whether limits lack the fields that only the row of a namespace has.
 func validInherited(l *metapb.Limits) bool {
-	return l == nil || l.NoDestroy == nil && l.SyncMark == nil
+	return l == nil || l.NoDestroy == nil && l.SyncMark == nil && l.Inheritance == nil
 }
 
 func validTexts(p *metapb.Prepare) bool {

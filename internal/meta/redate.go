@@ -80,6 +80,9 @@ func PlanRedating(tx store.Txn, p dsv.Partition, now int64) (*Redating, error) {
 		return nil, err
 	}
 	r.Secrets = len(r.dates)
+	if err := store.Scan(tx, rowKey(p, kindLimits, 0), r.planInheritance); err != nil {
+		return nil, err
+	}
 	return r, store.Scan(tx, rowKey(p, kindTx, 0), r.planOutcome)
 }
 

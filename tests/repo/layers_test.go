@@ -49,7 +49,7 @@ var rules = []rule{
 	{
 		why:  "a program that imports the client links little else",
 		from: []string{"client"}, except: []string{"client/e2e"},
-		only: []string{".", "client$", "internal/base", "internal/protocol/carried"},
+		only: []string{".", "client$", "internal/base", "internal/protocol/carried", "internal/protocol/layers"},
 	},
 	{
 		why:  "the end-to-end client links the protocol, and no other part of a node",
@@ -57,6 +57,7 @@ var rules = []rule{
 		only: []string{
 			".", "client$", "internal/base", "internal/format", "internal/protocol/attachment", "internal/access/auth", "internal/protocol/e2e",
 			"internal/envfile", "internal/access/jwt", "internal/meta", "internal/protocol/request", "internal/shard",
+			"internal/protocol/layers",
 		},
 	},
 	{

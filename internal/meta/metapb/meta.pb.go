@@ -806,8 +806,9 @@ type Limits struct {
 	TtlS        uint32                 `protobuf:"varint,2,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
 	CasRequired bool                   `protobuf:"varint,3,opt,name=cas_required,json=casRequired,proto3" json:"cas_required,omitempty"`
 	// From level 7 on, and only in the row of a namespace. They are optional so that even a zero in a PREPARE is noticed.
-	NoDestroy     *bool   `protobuf:"varint,4,opt,name=no_destroy,json=noDestroy,proto3,oneof" json:"no_destroy,omitempty"` // a PREPARE has the largest max_versions in its place
-	SyncMark      *string `protobuf:"bytes,5,opt,name=sync_mark,json=syncMark,proto3,oneof" json:"sync_mark,omitempty"`     // of the SET_LIMITS that changed them last
+	NoDestroy     *bool        `protobuf:"varint,4,opt,name=no_destroy,json=noDestroy,proto3,oneof" json:"no_destroy,omitempty"` // a PREPARE has the largest max_versions in its place
+	SyncMark      *string      `protobuf:"bytes,5,opt,name=sync_mark,json=syncMark,proto3,oneof" json:"sync_mark,omitempty"`     // of the SET_LIMITS that changed them last
+	Inheritance   *Inheritance `protobuf:"bytes,6,opt,name=inheritance,proto3" json:"inheritance,omitempty"`                     // from level 9 on, and only in the row of a namespace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -877,6 +878,171 @@ func (x *Limits) GetSyncMark() string {
 	return ""
 }
 
+func (x *Limits) GetInheritance() *Inheritance {
+	if x != nil {
+		return x.Inheritance
+	}
+	return nil
+}
+
+// The lists of layers that a namespace has recorded. The last is in effect.
+type Inheritance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Changes       []*InheritsChange      `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Trimmed       bool                   `protobuf:"varint,2,opt,name=trimmed,proto3" json:"trimmed,omitempty"` // there were earlier ones
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inheritance) Reset() {
+	*x = Inheritance{}
+	mi := &file_meta_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inheritance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inheritance) ProtoMessage() {}
+
+func (x *Inheritance) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inheritance.ProtoReflect.Descriptor instead.
+func (*Inheritance) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Inheritance) GetChanges() []*InheritsChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *Inheritance) GetTrimmed() bool {
+	if x != nil {
+		return x.Trimmed
+	}
+	return false
+}
+
+type InheritsChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	To            *Inherits              `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
+	Made          *Stamp                 `protobuf:"bytes,2,opt,name=made,proto3" json:"made,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InheritsChange) Reset() {
+	*x = InheritsChange{}
+	mi := &file_meta_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InheritsChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InheritsChange) ProtoMessage() {}
+
+func (x *InheritsChange) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InheritsChange.ProtoReflect.Descriptor instead.
+func (*InheritsChange) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *InheritsChange) GetTo() *Inherits {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+func (x *InheritsChange) GetMade() *Stamp {
+	if x != nil {
+		return x.Made
+	}
+	return nil
+}
+
+// The namespaces that an environment inherits from.
+type Inherits struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Layers        []string               `protobuf:"bytes,1,rep,name=layers,proto3" json:"layers,omitempty"`    // the lowest first
+	Removed       bool                   `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"` // without layers: the namespace is no environment any more
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Inherits) Reset() {
+	*x = Inherits{}
+	mi := &file_meta_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Inherits) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Inherits) ProtoMessage() {}
+
+func (x *Inherits) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Inherits.ProtoReflect.Descriptor instead.
+func (*Inherits) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Inherits) GetLayers() []string {
+	if x != nil {
+		return x.Layers
+	}
+	return nil
+}
+
+func (x *Inherits) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
 type Label struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -887,7 +1053,7 @@ type Label struct {
 
 func (x *Label) Reset() {
 	*x = Label{}
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1065,7 @@ func (x *Label) String() string {
 func (*Label) ProtoMessage() {}
 
 func (x *Label) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1078,7 @@ func (x *Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Label.ProtoReflect.Descriptor instead.
 func (*Label) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{7}
+	return file_meta_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Label) GetName() string {
@@ -941,13 +1107,14 @@ type MetadataChange struct {
 	IfRevision    *uint64                `protobuf:"varint,7,opt,name=if_revision,json=ifRevision,proto3,oneof" json:"if_revision,omitempty"`
 	IfExists      bool                   `protobuf:"varint,8,opt,name=if_exists,json=ifExists,proto3" json:"if_exists,omitempty"`
 	NoDestroy     *bool                  `protobuf:"varint,9,opt,name=no_destroy,json=noDestroy,proto3,oneof" json:"no_destroy,omitempty"` // from level 7 on, of SET_LIMITS
+	Inherits      *Inherits              `protobuf:"bytes,10,opt,name=inherits,proto3" json:"inherits,omitempty"`                          // from level 9 on, of SET_LIMITS
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetadataChange) Reset() {
 	*x = MetadataChange{}
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1126,7 @@ func (x *MetadataChange) String() string {
 func (*MetadataChange) ProtoMessage() {}
 
 func (x *MetadataChange) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1139,7 @@ func (x *MetadataChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetadataChange.ProtoReflect.Descriptor instead.
 func (*MetadataChange) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{8}
+	return file_meta_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *MetadataChange) GetMaxVersions() uint32 {
@@ -1038,6 +1205,13 @@ func (x *MetadataChange) GetNoDestroy() bool {
 	return false
 }
 
+func (x *MetadataChange) GetInherits() *Inherits {
+	if x != nil {
+		return x.Inherits
+	}
+	return nil
+}
+
 // Who did something to a version, and when.
 type Stamp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1049,7 +1223,7 @@ type Stamp struct {
 
 func (x *Stamp) Reset() {
 	*x = Stamp{}
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1061,7 +1235,7 @@ func (x *Stamp) String() string {
 func (*Stamp) ProtoMessage() {}
 
 func (x *Stamp) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1074,7 +1248,7 @@ func (x *Stamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stamp.ProtoReflect.Descriptor instead.
 func (*Stamp) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{9}
+	return file_meta_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Stamp) GetBy() string {
@@ -1108,7 +1282,7 @@ type Imported struct {
 
 func (x *Imported) Reset() {
 	*x = Imported{}
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1294,7 @@ func (x *Imported) String() string {
 func (*Imported) ProtoMessage() {}
 
 func (x *Imported) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1307,7 @@ func (x *Imported) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Imported.ProtoReflect.Descriptor instead.
 func (*Imported) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{10}
+	return file_meta_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Imported) GetVersion() uint64 {
@@ -1205,7 +1379,7 @@ type Check struct {
 
 func (x *Check) Reset() {
 	*x = Check{}
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1217,7 +1391,7 @@ func (x *Check) String() string {
 func (*Check) ProtoMessage() {}
 
 func (x *Check) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1230,7 +1404,7 @@ func (x *Check) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Check.ProtoReflect.Descriptor instead.
 func (*Check) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{11}
+	return file_meta_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Check) GetKey() string {
@@ -1277,7 +1451,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1289,7 +1463,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1302,7 +1476,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{12}
+	return file_meta_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Op) GetKey() string {
@@ -1424,7 +1598,7 @@ type OpOptions struct {
 
 func (x *OpOptions) Reset() {
 	*x = OpOptions{}
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1610,7 @@ func (x *OpOptions) String() string {
 func (*OpOptions) ProtoMessage() {}
 
 func (x *OpOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1623,7 @@ func (x *OpOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpOptions.ProtoReflect.Descriptor instead.
 func (*OpOptions) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{13}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *OpOptions) GetIfLastVersion() uint64 {
@@ -1556,7 +1730,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1742,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1755,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Copy) GetNamespace() string {
@@ -1626,7 +1800,7 @@ type Moved struct {
 
 func (x *Moved) Reset() {
 	*x = Moved{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +1812,7 @@ func (x *Moved) String() string {
 func (*Moved) ProtoMessage() {}
 
 func (x *Moved) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +1825,7 @@ func (x *Moved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moved.ProtoReflect.Descriptor instead.
 func (*Moved) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Moved) GetTo() *Copy {
@@ -1708,7 +1882,7 @@ type Mount struct {
 
 func (x *Mount) Reset() {
 	*x = Mount{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1894,7 @@ func (x *Mount) String() string {
 func (*Mount) ProtoMessage() {}
 
 func (x *Mount) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1907,7 @@ func (x *Mount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mount.ProtoReflect.Descriptor instead.
 func (*Mount) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Mount) GetPath() string {
@@ -1822,7 +1996,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1834,7 +2008,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1847,7 +2021,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -1905,7 +2079,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1917,7 +2091,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1930,7 +2104,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Commit) GetPrepare() []byte {
@@ -1966,7 +2140,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2152,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2165,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Group) GetCommits() []*GroupCommit {
@@ -2027,7 +2201,7 @@ type GroupCommit struct {
 
 func (x *GroupCommit) Reset() {
 	*x = GroupCommit{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2213,7 @@ func (x *GroupCommit) String() string {
 func (*GroupCommit) ProtoMessage() {}
 
 func (x *GroupCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2226,7 @@ func (x *GroupCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCommit.ProtoReflect.Descriptor instead.
 func (*GroupCommit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GroupCommit) GetPrepare() []byte {
@@ -2094,7 +2268,7 @@ type GroupAck struct {
 
 func (x *GroupAck) Reset() {
 	*x = GroupAck{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2280,7 @@ func (x *GroupAck) String() string {
 func (*GroupAck) ProtoMessage() {}
 
 func (x *GroupAck) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2293,7 @@ func (x *GroupAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAck.ProtoReflect.Descriptor instead.
 func (*GroupAck) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GroupAck) GetHolder() uint32 {
@@ -2158,7 +2332,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2344,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2357,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Join) GetNode() string {
@@ -2245,7 +2419,7 @@ type Barrier struct {
 
 func (x *Barrier) Reset() {
 	*x = Barrier{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2257,7 +2431,7 @@ func (x *Barrier) String() string {
 func (*Barrier) ProtoMessage() {}
 
 func (x *Barrier) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2270,7 +2444,7 @@ func (x *Barrier) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Barrier.ProtoReflect.Descriptor instead.
 func (*Barrier) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Barrier) GetNonce() uint64 {
@@ -2292,7 +2466,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2478,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2491,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -2364,7 +2538,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2550,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2563,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -2559,7 +2733,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2745,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2758,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Address) GetMember() string {
@@ -2626,7 +2800,7 @@ type LogStart struct {
 
 func (x *LogStart) Reset() {
 	*x = LogStart{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +2812,7 @@ func (x *LogStart) String() string {
 func (*LogStart) ProtoMessage() {}
 
 func (x *LogStart) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +2825,7 @@ func (x *LogStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogStart.ProtoReflect.Descriptor instead.
 func (*LogStart) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogStart) GetOffset() int64 {
@@ -2684,7 +2858,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2870,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2883,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Setting) GetType() string {
@@ -2777,7 +2951,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2963,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[29]
+	mi := &file_meta_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2976,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{29}
+	return file_meta_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Token) GetId() string {
@@ -2921,7 +3095,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3107,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[30]
+	mi := &file_meta_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3120,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{30}
+	return file_meta_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -3032,7 +3206,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3218,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[31]
+	mi := &file_meta_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3231,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{31}
+	return file_meta_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -3098,7 +3272,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3110,7 +3284,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[32]
+	mi := &file_meta_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3123,7 +3297,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{32}
+	return file_meta_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -3147,7 +3321,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3333,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[33]
+	mi := &file_meta_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3346,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{33}
+	return file_meta_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -3233,7 +3407,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3419,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[34]
+	mi := &file_meta_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3432,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{34}
+	return file_meta_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -3320,7 +3494,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3332,7 +3506,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[35]
+	mi := &file_meta_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3345,7 +3519,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{35}
+	return file_meta_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -3381,7 +3555,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3567,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[36]
+	mi := &file_meta_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3580,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{36}
+	return file_meta_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -3493,7 +3667,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3679,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[37]
+	mi := &file_meta_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3692,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{37}
+	return file_meta_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *OpShape) GetKey() string {
@@ -3583,7 +3757,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3595,7 +3769,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[38]
+	mi := &file_meta_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3608,7 +3782,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{38}
+	return file_meta_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *OpResult) GetKey() string {
@@ -3701,7 +3875,7 @@ type Replaced struct {
 
 func (x *Replaced) Reset() {
 	*x = Replaced{}
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3887,7 @@ func (x *Replaced) String() string {
 func (*Replaced) ProtoMessage() {}
 
 func (x *Replaced) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[39]
+	mi := &file_meta_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3900,7 @@ func (x *Replaced) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replaced.ProtoReflect.Descriptor instead.
 func (*Replaced) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{39}
+	return file_meta_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Replaced) GetJson() bool {
@@ -3769,7 +3943,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3955,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[40]
+	mi := &file_meta_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3968,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{40}
+	return file_meta_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -3838,7 +4012,7 @@ type Destruction struct {
 
 func (x *Destruction) Reset() {
 	*x = Destruction{}
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3850,7 +4024,7 @@ func (x *Destruction) String() string {
 func (*Destruction) ProtoMessage() {}
 
 func (x *Destruction) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[41]
+	mi := &file_meta_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3863,7 +4037,7 @@ func (x *Destruction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
 func (*Destruction) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{41}
+	return file_meta_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Destruction) GetBy() string {
@@ -3920,7 +4094,7 @@ type SecretRow struct {
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +4106,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[42]
+	mi := &file_meta_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +4119,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{42}
+	return file_meta_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -4076,7 +4250,7 @@ type MountsRow struct {
 
 func (x *MountsRow) Reset() {
 	*x = MountsRow{}
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4262,7 @@ func (x *MountsRow) String() string {
 func (*MountsRow) ProtoMessage() {}
 
 func (x *MountsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[43]
+	mi := &file_meta_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4275,7 @@ func (x *MountsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsRow.ProtoReflect.Descriptor instead.
 func (*MountsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{43}
+	return file_meta_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *MountsRow) GetChangedOffset() int64 {
@@ -4120,7 +4294,7 @@ type LabelsRow struct {
 
 func (x *LabelsRow) Reset() {
 	*x = LabelsRow{}
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4306,7 @@ func (x *LabelsRow) String() string {
 func (*LabelsRow) ProtoMessage() {}
 
 func (x *LabelsRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[44]
+	mi := &file_meta_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4319,7 @@ func (x *LabelsRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LabelsRow.ProtoReflect.Descriptor instead.
 func (*LabelsRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{44}
+	return file_meta_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LabelsRow) GetLabels() []*Label {
@@ -4185,7 +4359,7 @@ type VersionRow struct {
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4197,7 +4371,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[45]
+	mi := &file_meta_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4210,7 +4384,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{45}
+	return file_meta_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -4411,20 +4585,30 @@ const file_meta_proto_rawDesc = "" +
 	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\x121\n" +
 	"\tinherited\x18\v \x01(\v2\x13.dsv.meta.v1.LimitsR\tinherited\x12\x1f\n" +
 	"\vcaller_name\x18\f \x01(\tR\n" +
-	"callerName\"\xc6\x01\n" +
+	"callerName\"\x82\x02\n" +
 	"\x06Limits\x12!\n" +
 	"\fmax_versions\x18\x01 \x01(\rR\vmaxVersions\x12\x13\n" +
 	"\x05ttl_s\x18\x02 \x01(\rR\x04ttlS\x12!\n" +
 	"\fcas_required\x18\x03 \x01(\bR\vcasRequired\x12\"\n" +
 	"\n" +
 	"no_destroy\x18\x04 \x01(\bH\x00R\tnoDestroy\x88\x01\x01\x12 \n" +
-	"\tsync_mark\x18\x05 \x01(\tH\x01R\bsyncMark\x88\x01\x01B\r\n" +
+	"\tsync_mark\x18\x05 \x01(\tH\x01R\bsyncMark\x88\x01\x01\x12:\n" +
+	"\vinheritance\x18\x06 \x01(\v2\x18.dsv.meta.v1.InheritanceR\vinheritanceB\r\n" +
 	"\v_no_destroyB\f\n" +
 	"\n" +
-	"_sync_mark\"1\n" +
+	"_sync_mark\"^\n" +
+	"\vInheritance\x125\n" +
+	"\achanges\x18\x01 \x03(\v2\x1b.dsv.meta.v1.InheritsChangeR\achanges\x12\x18\n" +
+	"\atrimmed\x18\x02 \x01(\bR\atrimmed\"_\n" +
+	"\x0eInheritsChange\x12%\n" +
+	"\x02to\x18\x01 \x01(\v2\x15.dsv.meta.v1.InheritsR\x02to\x12&\n" +
+	"\x04made\x18\x02 \x01(\v2\x12.dsv.meta.v1.StampR\x04made\"<\n" +
+	"\bInherits\x12\x16\n" +
+	"\x06layers\x18\x01 \x03(\tR\x06layers\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"1\n" +
 	"\x05Label\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xa0\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xd3\x03\n" +
 	"\x0eMetadataChange\x12&\n" +
 	"\fmax_versions\x18\x01 \x01(\rH\x00R\vmaxVersions\x88\x01\x01\x12\x18\n" +
 	"\x05ttl_s\x18\x02 \x01(\rH\x01R\x04ttlS\x88\x01\x01\x12&\n" +
@@ -4437,7 +4621,9 @@ const file_meta_proto_rawDesc = "" +
 	"ifRevision\x88\x01\x01\x12\x1b\n" +
 	"\tif_exists\x18\b \x01(\bR\bifExists\x12\"\n" +
 	"\n" +
-	"no_destroy\x18\t \x01(\bH\x04R\tnoDestroy\x88\x01\x01B\x0f\n" +
+	"no_destroy\x18\t \x01(\bH\x04R\tnoDestroy\x88\x01\x01\x121\n" +
+	"\binherits\x18\n" +
+	" \x01(\v2\x15.dsv.meta.v1.InheritsR\binheritsB\x0f\n" +
 	"\r_max_versionsB\b\n" +
 	"\x06_ttl_sB\x0f\n" +
 	"\r_cas_requiredB\x0e\n" +
@@ -4825,7 +5011,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_meta_proto_goTypes = []any{
 	(Exposure)(0),          // 0: dsv.meta.v1.Exposure
 	(OpKind)(0),            // 1: dsv.meta.v1.OpKind
@@ -4837,101 +5023,109 @@ var file_meta_proto_goTypes = []any{
 	(*Row)(nil),            // 7: dsv.meta.v1.Row
 	(*Prepare)(nil),        // 8: dsv.meta.v1.Prepare
 	(*Limits)(nil),         // 9: dsv.meta.v1.Limits
-	(*Label)(nil),          // 10: dsv.meta.v1.Label
-	(*MetadataChange)(nil), // 11: dsv.meta.v1.MetadataChange
-	(*Stamp)(nil),          // 12: dsv.meta.v1.Stamp
-	(*Imported)(nil),       // 13: dsv.meta.v1.Imported
-	(*Check)(nil),          // 14: dsv.meta.v1.Check
-	(*Op)(nil),             // 15: dsv.meta.v1.Op
-	(*OpOptions)(nil),      // 16: dsv.meta.v1.OpOptions
-	(*Copy)(nil),           // 17: dsv.meta.v1.Copy
-	(*Moved)(nil),          // 18: dsv.meta.v1.Moved
-	(*Mount)(nil),          // 19: dsv.meta.v1.Mount
-	(*Ack)(nil),            // 20: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 21: dsv.meta.v1.Commit
-	(*Group)(nil),          // 22: dsv.meta.v1.Group
-	(*GroupCommit)(nil),    // 23: dsv.meta.v1.GroupCommit
-	(*GroupAck)(nil),       // 24: dsv.meta.v1.GroupAck
-	(*Join)(nil),           // 25: dsv.meta.v1.Join
-	(*Barrier)(nil),        // 26: dsv.meta.v1.Barrier
-	(*Config)(nil),         // 27: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 28: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 29: dsv.meta.v1.Address
-	(*LogStart)(nil),       // 30: dsv.meta.v1.LogStart
-	(*Setting)(nil),        // 31: dsv.meta.v1.Setting
-	(*Token)(nil),          // 32: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 33: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 34: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 35: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 36: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 37: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 38: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 39: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 40: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 41: dsv.meta.v1.OpResult
-	(*Replaced)(nil),       // 42: dsv.meta.v1.Replaced
-	(*Interval)(nil),       // 43: dsv.meta.v1.Interval
-	(*Destruction)(nil),    // 44: dsv.meta.v1.Destruction
-	(*SecretRow)(nil),      // 45: dsv.meta.v1.SecretRow
-	(*MountsRow)(nil),      // 46: dsv.meta.v1.MountsRow
-	(*LabelsRow)(nil),      // 47: dsv.meta.v1.LabelsRow
-	(*VersionRow)(nil),     // 48: dsv.meta.v1.VersionRow
+	(*Inheritance)(nil),    // 10: dsv.meta.v1.Inheritance
+	(*InheritsChange)(nil), // 11: dsv.meta.v1.InheritsChange
+	(*Inherits)(nil),       // 12: dsv.meta.v1.Inherits
+	(*Label)(nil),          // 13: dsv.meta.v1.Label
+	(*MetadataChange)(nil), // 14: dsv.meta.v1.MetadataChange
+	(*Stamp)(nil),          // 15: dsv.meta.v1.Stamp
+	(*Imported)(nil),       // 16: dsv.meta.v1.Imported
+	(*Check)(nil),          // 17: dsv.meta.v1.Check
+	(*Op)(nil),             // 18: dsv.meta.v1.Op
+	(*OpOptions)(nil),      // 19: dsv.meta.v1.OpOptions
+	(*Copy)(nil),           // 20: dsv.meta.v1.Copy
+	(*Moved)(nil),          // 21: dsv.meta.v1.Moved
+	(*Mount)(nil),          // 22: dsv.meta.v1.Mount
+	(*Ack)(nil),            // 23: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 24: dsv.meta.v1.Commit
+	(*Group)(nil),          // 25: dsv.meta.v1.Group
+	(*GroupCommit)(nil),    // 26: dsv.meta.v1.GroupCommit
+	(*GroupAck)(nil),       // 27: dsv.meta.v1.GroupAck
+	(*Join)(nil),           // 28: dsv.meta.v1.Join
+	(*Barrier)(nil),        // 29: dsv.meta.v1.Barrier
+	(*Config)(nil),         // 30: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 31: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 32: dsv.meta.v1.Address
+	(*LogStart)(nil),       // 33: dsv.meta.v1.LogStart
+	(*Setting)(nil),        // 34: dsv.meta.v1.Setting
+	(*Token)(nil),          // 35: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 36: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 37: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 38: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 39: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 40: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 41: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 42: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 43: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 44: dsv.meta.v1.OpResult
+	(*Replaced)(nil),       // 45: dsv.meta.v1.Replaced
+	(*Interval)(nil),       // 46: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 47: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 48: dsv.meta.v1.SecretRow
+	(*MountsRow)(nil),      // 49: dsv.meta.v1.MountsRow
+	(*LabelsRow)(nil),      // 50: dsv.meta.v1.LabelsRow
+	(*VersionRow)(nil),     // 51: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	21, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	25, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	26, // 2: dsv.meta.v1.Record.barrier:type_name -> dsv.meta.v1.Barrier
-	27, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	31, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	24, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	28, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	29, // 2: dsv.meta.v1.Record.barrier:type_name -> dsv.meta.v1.Barrier
+	30, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	34, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	4,  // 5: dsv.meta.v1.Record.chunk:type_name -> dsv.meta.v1.Chunk
 	5,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	6,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
-	22, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
+	25, // 8: dsv.meta.v1.Record.group:type_name -> dsv.meta.v1.Group
 	7,  // 9: dsv.meta.v1.Chunk.rows:type_name -> dsv.meta.v1.Row
-	15, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	14, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
+	18, // 10: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	17, // 11: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
 	9,  // 12: dsv.meta.v1.Prepare.inherited:type_name -> dsv.meta.v1.Limits
-	10, // 13: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
-	43, // 14: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
-	12, // 15: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
-	12, // 16: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
-	12, // 17: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
-	0,  // 18: dsv.meta.v1.Imported.exposure:type_name -> dsv.meta.v1.Exposure
-	1,  // 19: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	1,  // 20: dsv.meta.v1.Op.requested_kind:type_name -> dsv.meta.v1.OpKind
-	16, // 21: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
-	11, // 22: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
-	13, // 23: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
-	17, // 24: dsv.meta.v1.OpOptions.moved_to:type_name -> dsv.meta.v1.Copy
-	19, // 25: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
-	17, // 26: dsv.meta.v1.Moved.to:type_name -> dsv.meta.v1.Copy
-	20, // 27: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	23, // 28: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
-	24, // 29: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
-	30, // 30: dsv.meta.v1.ConfigDocument.starts:type_name -> dsv.meta.v1.LogStart
-	29, // 31: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	36, // 32: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	38, // 33: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	2,  // 34: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	41, // 35: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	40, // 36: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	1,  // 37: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	1,  // 38: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	42, // 39: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
-	9,  // 40: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
-	10, // 41: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
-	43, // 42: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	44, // 43: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
-	44, // 44: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
-	12, // 45: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
-	12, // 46: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
-	18, // 47: dsv.meta.v1.VersionRow.moved:type_name -> dsv.meta.v1.Moved
-	0,  // 48: dsv.meta.v1.VersionRow.exposure:type_name -> dsv.meta.v1.Exposure
-	49, // [49:49] is the sub-list for method output_type
-	49, // [49:49] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	10, // 13: dsv.meta.v1.Limits.inheritance:type_name -> dsv.meta.v1.Inheritance
+	11, // 14: dsv.meta.v1.Inheritance.changes:type_name -> dsv.meta.v1.InheritsChange
+	12, // 15: dsv.meta.v1.InheritsChange.to:type_name -> dsv.meta.v1.Inherits
+	15, // 16: dsv.meta.v1.InheritsChange.made:type_name -> dsv.meta.v1.Stamp
+	13, // 17: dsv.meta.v1.MetadataChange.labels:type_name -> dsv.meta.v1.Label
+	12, // 18: dsv.meta.v1.MetadataChange.inherits:type_name -> dsv.meta.v1.Inherits
+	46, // 19: dsv.meta.v1.Imported.intervals:type_name -> dsv.meta.v1.Interval
+	15, // 20: dsv.meta.v1.Imported.written:type_name -> dsv.meta.v1.Stamp
+	15, // 21: dsv.meta.v1.Imported.deleted:type_name -> dsv.meta.v1.Stamp
+	15, // 22: dsv.meta.v1.Imported.destroyed:type_name -> dsv.meta.v1.Stamp
+	0,  // 23: dsv.meta.v1.Imported.exposure:type_name -> dsv.meta.v1.Exposure
+	1,  // 24: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	1,  // 25: dsv.meta.v1.Op.requested_kind:type_name -> dsv.meta.v1.OpKind
+	19, // 26: dsv.meta.v1.Op.options:type_name -> dsv.meta.v1.OpOptions
+	14, // 27: dsv.meta.v1.OpOptions.metadata:type_name -> dsv.meta.v1.MetadataChange
+	16, // 28: dsv.meta.v1.OpOptions.imported:type_name -> dsv.meta.v1.Imported
+	20, // 29: dsv.meta.v1.OpOptions.moved_to:type_name -> dsv.meta.v1.Copy
+	22, // 30: dsv.meta.v1.OpOptions.mount:type_name -> dsv.meta.v1.Mount
+	20, // 31: dsv.meta.v1.Moved.to:type_name -> dsv.meta.v1.Copy
+	23, // 32: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	26, // 33: dsv.meta.v1.Group.commits:type_name -> dsv.meta.v1.GroupCommit
+	27, // 34: dsv.meta.v1.Group.acks:type_name -> dsv.meta.v1.GroupAck
+	33, // 35: dsv.meta.v1.ConfigDocument.starts:type_name -> dsv.meta.v1.LogStart
+	32, // 36: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	39, // 37: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	41, // 38: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	2,  // 39: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	44, // 40: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	43, // 41: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	1,  // 42: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	1,  // 43: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	45, // 44: dsv.meta.v1.OpResult.replaced:type_name -> dsv.meta.v1.Replaced
+	9,  // 45: dsv.meta.v1.SecretRow.limits:type_name -> dsv.meta.v1.Limits
+	13, // 46: dsv.meta.v1.LabelsRow.labels:type_name -> dsv.meta.v1.Label
+	46, // 47: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	47, // 48: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	47, // 49: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	15, // 50: dsv.meta.v1.VersionRow.deleted:type_name -> dsv.meta.v1.Stamp
+	15, // 51: dsv.meta.v1.VersionRow.imported:type_name -> dsv.meta.v1.Stamp
+	21, // 52: dsv.meta.v1.VersionRow.moved:type_name -> dsv.meta.v1.Moved
+	0,  // 53: dsv.meta.v1.VersionRow.exposure:type_name -> dsv.meta.v1.Exposure
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -4951,20 +5145,20 @@ func file_meta_proto_init() {
 		(*Record_Group)(nil),
 	}
 	file_meta_proto_msgTypes[6].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[8].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[10].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[11].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[12].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[13].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[14].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[15].OneofWrappers = []any{}
 	file_meta_proto_msgTypes[16].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[37].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[19].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -73,6 +73,11 @@ type Secrets interface {
 		m gateway.Meta) (_ dsv.Written, wasPlain bool, _ error)
 	Entries(ctx context.Context, s *gateway.Session, p dsv.Path) (dsv.Metadata, []gateway.Entry, error)
 	Environment(ctx context.Context, s *gateway.Session, ns dsv.Namespace, withValues bool) (gateway.Environment, error)
+	ReadLayers(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.EnvironmentOptions, withValues bool) (dsv.Environment, error)
+	Inheritance(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.Inheritance, error)
+	SetInherits(ctx context.Context, s *gateway.Session, ns dsv.Namespace, r dsv.InheritsRequest, m gateway.Meta) (dsv.InheritsResult, error)
+	Environments(ctx context.Context, s *gateway.Session, o dsv.EnvironmentsOptions) (dsv.Environments, error)
+	Effect(ctx context.Context, s *gateway.Session, ns dsv.Namespace, change dsv.PlannedChange) (dsv.Effect, error)
 	RefusesUnsafeReads(ns dsv.Namespace) bool
 	Presence(ctx context.Context, s *gateway.Session, verbs auth.Verb, p dsv.Path) (gateway.Presence, error)
 	Metadata(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Metadata, error)

@@ -106,6 +106,27 @@ func (s *Session) Can(a Access) bool {
 	return s.decide(a) == nil
 }
 
+// denial returns the error that Authorize would, without an audit record. Call Authorize if it then refuses the request.
+func (s *Session) denial(a Access) error { return s.explainDenial(a, s.decide(a)) }
+
+// accessToLayers returns the access by which the caller may learn which layers a namespace has, or else that of a
+// reader. Any right in the namespace is enough, and so is the right to review who has one.
+func (s *Session) accessToLayers(ns dsv.Namespace) Access {
+	accesses := []Access{AnyOnNamespace(auth.Read, ns), AnyOnNamespace(auth.SecretVerbs, ns), AnyOnNamespace(auth.Audit, ns)}
+	if !s.Protected.Covers(ns.String()) {
+		accesses = append(accesses, OnCluster())
+	}
+	return accesses[max(slices.IndexFunc(accesses, s.Can), 0)]
+}
+
+func (s *Session) mayKnowLayers(ns dsv.Namespace) bool { return s.Can(s.accessToLayers(ns)) }
+
+// mayListEnvironment reports whether a list of environments may name one to the caller.
+func (s *Session) mayListEnvironment(ns dsv.Namespace) bool {
+	mayObserve := s.Can(OnCluster()) && !s.Protected.Covers(ns.String())
+	return s.Can(AnyOnNamespace(auth.List, ns)) || s.Can(AnyOnNamespace(auth.Audit, ns)) || mayObserve
+}
+
 func (s *Session) decide(a Access) error {
 	if err := s.decideByRights(a); err != nil {
 		return err

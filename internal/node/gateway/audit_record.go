@@ -109,6 +109,10 @@ func (s *Session) auditWrites(req *txn.Request, written []dsv.Written, err error
 		case mount != nil:
 			e.Path.NS = pathOfMount(mount)
 			e.Detail = fmt.Sprint("mount of KV version ", mount.GetVersion())
+		case limits.GetInherits().GetRemoved():
+			e.Detail = "no longer an environment"
+		case limits.GetInherits() != nil:
+			e.Detail = "inherits " + cmp.Or(strings.Join(limits.GetInherits().GetLayers(), ","), "nothing")
 		case limits.GetNoDestroy():
 			e.Detail = "no-destroy set"
 		case limits != nil && limits.NoDestroy != nil:

@@ -87,30 +87,41 @@ func (sec *Secrets) newSnapshotRead(s *Session, ns dsv.Namespace) *snapshotRead 
 
 // lookUp finds the versions that answer the queries. It forgets those of an earlier snapshot.
 func (b *snapshotRead) lookUp(tx store.Txn, queries []ReadQuery) error {
-	sec := b.secrets
-	b.queries = queries
-	b.results = make([]ReadResult, len(queries))
-	b.versions = make([]meta.Version, len(queries))
+	b.queries = make([]ReadQuery, 0, len(queries))
+	b.results = make([]ReadResult, 0, len(queries))
+	b.versions = make([]meta.Version, 0, len(queries))
 	b.size = 0
-	for i, q := range queries {
-		path := dsv.Path{NS: b.ns, Key: q.Key}
+	for _, q := range queries {
 		o := dsv.ReadOptions{Version: q.Version, At: q.At}
-		m, err := sec.versionLookup(b.session, path, o)(tx)
-		if err == nil && q.Value {
-			err = attachmentGuard{sec.db, b.session}.authorize(tx, m)
+		m, err := b.secrets.versionLookup(b.session, dsv.Path{NS: b.ns, Key: q.Key}, o)(tx)
+		if err == nil {
+			err = b.add(tx, q, m)
 		}
 		if err != nil {
 			return err
 		}
-		if m.err != nil && dsv.KindOf(m.err) == dsv.KindNotFound {
-			m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
+	}
+	return nil
+}
+
+// add appends a query with its match in a snapshot.
+func (b *snapshotRead) add(tx store.Txn, q ReadQuery, m match) error {
+	if q.Value {
+		if err := (attachmentGuard{b.secrets.db, b.session}).authorize(tx, m); err != nil {
+			return err
 		}
-		b.results[i] = ReadResult{Found: foundOf(path, m.version, q.At), Err: m.err}
-		b.versions[i] = m.version
-		b.results[i].NotFinal = sec.notFinal(o, b.head)
-		if q.Value && m.err == nil {
-			b.size += m.version.PaddedSize
-		}
+	}
+	if m.err != nil && dsv.KindOf(m.err) == dsv.KindNotFound {
+		m.version = meta.Version{} // For a precondition, no version of an expired secret is live.
+	}
+	found := foundOf(dsv.Path{NS: b.ns, Key: q.Key}, m.version, q.At)
+	found.Labels = m.labels
+	found.NotFinal = b.secrets.notFinal(dsv.ReadOptions{At: q.At}, b.head)
+	b.queries = append(b.queries, q)
+	b.results = append(b.results, ReadResult{Found: found, Err: m.err})
+	b.versions = append(b.versions, m.version)
+	if q.Value && m.err == nil {
+		b.size += m.version.PaddedSize
 	}
 	return nil
 }

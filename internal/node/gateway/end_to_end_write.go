@@ -194,6 +194,11 @@ func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue
 	if err := h.server.secrets.checkEndToEndRemove(ctx, h.session, p); err != nil {
 		return err
 	}
+	if list := meta.InheritsOf(p.Msg.GetOps()[0]); list != nil {
+		if err := h.server.secrets.checkReaders(ctx, h.session, p.NS, meta.LayersOf(list)); err != nil {
+			return err
+		}
+	}
 	return h.server.clock.CheckWriteTime(ctx, p)
 }
 

@@ -46,6 +46,9 @@ func (h *HistoryReader) NamespaceHistory(ctx context.Context, s *Session, ns dsv
 		if err := scan.fillPage(&page); err != nil {
 			return err
 		}
+		if err := scan.addInherits(&page); err != nil {
+			return err
+		}
 		out.Entries, out.Next = page.Entries()
 		for i, e := range out.Entries {
 			if out.Entries[i].AuthorName, err = scan.cachedAuthorName(e.Author); err != nil {
@@ -202,6 +205,16 @@ func (h *historyScan) fillPage(page *history.Page) error {
 		return err
 	}
 	return h.addNewestFirst(page, secrets)
+}
+
+// addInherits adds the changes of the namespace's layers.
+func (h *historyScan) addInherits(page *history.Page) error {
+	row, err := meta.LookupLimits(h.tx, h.partition, h.ns)
+	for _, c := range row.GetInheritance().GetChanges() {
+		change := meta.DescribeInherits(c)
+		page.Add(history.Change{At: change.At, Author: c.GetMade().GetBy(), Inherits: &change})
+	}
+	return err
 }
 
 // addNewestFirst begins with the secrets that have changed last. They fill the page, so most others need not be read.

@@ -8,11 +8,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/health"
+	"github.com/dsvault/dsv/internal/protocol/layers"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -142,6 +144,34 @@ func (wt *Watcher) Watch(
 	slices.SortStableFunc(changed, byNewestChange)
 	out.Changes = append(out.Changes, lists.Map(changed, wt.secrets.nameOf)...)
 	return out, nil
+}
+
+// WatchEnvironment is Watch for all layers of a namespace, and for their list. inherits is as in dsv.EnvironmentOptions.
+func (wt *Watcher) WatchEnvironment(
+	ctx context.Context, s *Session, ns dsv.Namespace, inherits []dsv.Namespace, cursor string,
+) (dsv.EnvironmentChanges, error) {
+	if err := checkLayerCount(inherits); err != nil {
+		return dsv.EnvironmentChanges{}, err
+	}
+	defer s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditWatch, Path: dsv.Path{NS: ns}}) // Each layer has done so too.
+	return layers.Watch(ctx, layerWatcher{wt, s}, ns, inherits, cursor)
+}
+
+// layerWatcher implements [layers.Watcher] for one session.
+type layerWatcher struct {
+	watcher *Watcher
+	session *Session
+}
+
+func (w layerWatcher) Inheritance(ctx context.Context, ns dsv.Namespace) (dsv.Inheritance, error) {
+	return w.watcher.secrets.Inheritance(ctx, w.session, ns, dsv.ReadOptions{})
+}
+
+func (w layerWatcher) Watch(ctx context.Context, ns dsv.Namespace, before *dsv.Changes) (dsv.Changes, error) {
+	if before == nil {
+		return w.watcher.Changes(ctx, w.session, ns, "", nil)
+	}
+	return w.watcher.Watch(ctx, w.session, ns, "", &before.Position, before.AsOf.Time)
 }
 
 // currentPosition returns the offset at which a new watch begins. An undecided write does not block it: that write's

@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
+	"github.com/dsvault/dsv/internal/protocol/layers"
 )
 
 // checkProtection refuses an ordinary write under a protected prefix, and an end-to-end write of a value outside of
@@ -27,6 +28,11 @@ func (h *Holder) checkProtection(q replica.PrepareRequest, conf *meta.Config) er
 }
 
 func checkOrdinaryOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) error {
+	for _, layer := range meta.LayersOf(meta.InheritsOf(o)) {
+		if err := auth.CheckOrdinary(protected, layer); err != nil {
+			return err
+		}
+	}
 	switch {
 	case o.GetKind() == metapb.OpKind_SET_LIMITS:
 		return auth.CheckOrdinaryTree(protected, auth.PrefixOf(ns))
@@ -45,7 +51,7 @@ func checkEndToEndOp(protected dsv.Protected, ns dsv.Namespace, o *metapb.Op) er
 	case o.GetOptions().GetMovedTo() != nil:
 		return auth.CheckEndToEndValue(protected, movedTo(o))
 	}
-	return nil
+	return layers.CheckProtected(protected, ns, meta.LayersOf(meta.InheritsOf(o)))
 }
 
 // movedTo returns the namespace of the copy that the PURGE of a move names.

@@ -54,6 +54,12 @@ func AllowPrepare(caller *auth.Caller, q *meta.Prepare) error {
 		if err != nil {
 			return err
 		}
+		// Otherwise a writer could have a job that reads both hand a layer's values to the environment's code.
+		for _, layer := range meta.LayersOf(meta.InheritsOf(o)) {
+			if err := caller.AllowNamespace(auth.Read, layer); err != nil {
+				return caller.Denial(auth.Read, dsv.Path{NS: layer})
+			}
+		}
 	}
 	for _, key := range q.Checks {
 		if err := caller.Allow(auth.Read, q.NS, key); err != nil {

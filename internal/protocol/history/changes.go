@@ -17,11 +17,14 @@ type Change struct {
 	dsv.KeyChange
 	At     dsv.Time
 	Author string
+
+	Inherits *dsv.InheritsChange // in place of a KeyChange: the namespace has got other layers
 }
 
 // continues reports whether c belongs together with the change just before it.
 func (c Change) continues(earlier Change) bool {
-	return c.Author == earlier.Author && c.At.Sub(earlier.At.Time).Abs() <= maxGap
+	isOfSecrets := c.Inherits == nil && earlier.Inherits == nil
+	return isOfSecrets && c.Author == earlier.Author && c.At.Sub(earlier.At.Time).Abs() <= maxGap
 }
 
 // Changes returns what was done in this cluster to successive versions of a secret, newest first.
@@ -44,7 +47,7 @@ func Changes(key string, versions []dsv.Version) (all []Change) {
 // appendChanges appends the changes of v. previous and next are the neighboring versions, or zero if there is none.
 func appendChanges(all []Change, key string, previous, v, next dsv.Version) []Change {
 	change := func(action dsv.Action, at dsv.Time, author string) Change {
-		return Change{dsv.KeyChange{Key: key, Action: action, Version: v.Version}, at, author}
+		return Change{KeyChange: dsv.KeyChange{Key: key, Action: action, Version: v.Version}, At: at, Author: author}
 	}
 	add := func(action dsv.Action, at dsv.Time, author string) {
 		if at.After(v.ImportedAt.Time) { // Earlier times and authors are only claims of the importer.

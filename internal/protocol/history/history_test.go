@@ -180,7 +180,7 @@ func TestASecretThatExpiredAfterItsDeleteStays(t *testing.T) {
 }
 
 func by(author, key string, second int64) Change {
-	return Change{dsv.KeyChange{Key: key}, at(second), author}
+	return Change{KeyChange: dsv.KeyChange{Key: key}, At: at(second), Author: author}
 }
 
 func TestWhatBelongsTogether(t *testing.T) {

@@ -116,6 +116,10 @@ func entryLength(changes []Change) int {
 func entryOf(changes []Change) dsv.HistoryEntry {
 	from := changes[0].At
 	e := dsv.HistoryEntry{From: from, To: changes[len(changes)-1].At, Before: dsv.Time{Time: from.Add(-time.Microsecond)}, Author: changes[0].Author}
+	if e.Inherits = changes[0].Inherits; e.Inherits != nil {
+		e.Changes = []dsv.KeyChange{}
+		return e
+	}
 	for _, c := range changes {
 		e.Changes = append(e.Changes, c.KeyChange)
 	}

@@ -117,6 +117,12 @@ func (a Author) SetLimits(ns dsv.Namespace, change dsv.LimitsChange) Op {
 	return Op{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: metadata, SyncMark: change.SyncMark}}
 }
 
+// SetInherits returns the operation that sets or removes the list of layers of a namespace.
+func SetInherits(r dsv.InheritsRequest) Op {
+	list := &metapb.Inherits{Layers: lists.Map(r.Inherits, dsv.Namespace.String), Removed: r.Remove}
+	return Op{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: &metapb.MetadataChange{Inherits: list}}}
+}
+
 // Path returns the path of an operation.
 func (w *Write) Path(op int) dsv.Path { return dsv.Path{NS: w.NS, Key: w.Ops[op].Key} }
 

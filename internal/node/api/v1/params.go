@@ -16,7 +16,7 @@ import (
 )
 
 // repeatable lists the parameters that a query may have more than once.
-var repeatable = []string{"label", "where"}
+var repeatable = []string{"label", "where", "only"}
 
 // parseQuery parses a request's query strictly: it may have only the allowed parameters, each once unless it is
 // repeatable.

@@ -17,11 +17,16 @@ func (c call) get() error {
 	if err != nil {
 		return err
 	}
+	c.setPosition(f.Position, f.Lag, isLocal(o))
+	return c.sendFound(f)
+}
+
+// sendFound answers with a value, as JSON or as bytes, and wipes it.
+func (c call) sendFound(f dsv.Found) error {
 	defer f.Value.Wipe()
 	if err := c.ChargeMemory(f.Value.Len()); err != nil {
 		return err
 	}
-	c.setPosition(f.Position, f.Lag, isLocal(o))
 	if wantsBytes(c.Header("Accept")) {
 		setVersionHeaders(c.W.Header(), f)
 		return c.Send(http.StatusOK, mediaBytes, f.Value.Reveal())

@@ -120,6 +120,36 @@ func (Protocol) Routes() []api.Route {
 			Handle: handler(call.setLimits),
 		},
 
+		// Environments. Each route has one element after the namespace, so that none matches a namespace such as
+		// shop/environment whose slash a proxy has decoded.
+		{
+			Method: get, Pattern: ns + "/environment", Guard: api.Namespace, Verbs: auth.Read,
+			Handle: handler(call.environment, "inherits", "only", "at", "pinned", "consistency"),
+		},
+		{
+			Method: get, Pattern: ns + "/environment-secrets", Guard: api.Namespace, Verbs: auth.List | auth.Read,
+			Handle: handler(call.listEnvironment, "inherits", "only", "at", "pinned", "consistency"),
+		},
+		{
+			Method: get, Pattern: ns + "/environment-secrets/{key}", Guard: api.Secret, Verbs: auth.Read,
+			Handle: handler(call.getInherited, "inherits", "at", "pinned", "consistency"),
+		},
+		{
+			Method: get, Pattern: ns + "/environment-watch", Guard: api.Namespace, Verbs: auth.Watch, LongPoll: true,
+			Handle: handler(call.watchEnvironment, "inherits", "cursor"),
+		},
+		{Method: get, Pattern: ns + "/inherits", Guard: api.Authenticated, Handle: handler(call.inheritance, "consistency")},
+		{
+			Method: put, Pattern: ns + "/inherits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
+			Handle: handler(call.setInherits, "dry_run"),
+		},
+		{
+			Method: del, Pattern: ns + "/inherits", Guard: api.Namespace, Verbs: auth.Update, Write: true,
+			Handle: handler(call.setInherits, "dry_run"),
+		},
+		{Method: get, Pattern: ns + "/effect", Guard: api.Authenticated, Handle: handler(call.effect, "op", "only", "moved_to")},
+		{Method: get, Pattern: "/v1/cluster/environments", Guard: api.Authenticated, Handle: handler(call.environments, "below", "layer")},
+
 		// Mounts. The list lies under /v1/cluster, since a new first segment could be the name of somebody's mount.
 		{Method: get, Pattern: "/v1/cluster/mounts", Guard: api.Authenticated, Handle: handler(call.mounts, "below")},
 		{Method: get, Pattern: mount, Guard: api.Authenticated, Handle: handler(call.mount)},

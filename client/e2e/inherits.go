@@ -1,0 +1,66 @@
+package e2e
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
+	"github.com/dsvault/dsv/internal/protocol/layers"
+	"github.com/dsvault/dsv/internal/protocol/request"
+)
+
+var errNoEnvironments = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the cluster records no environments at its format level")
+
+// requireInherits answers as an old node would while the cluster may have some, since the holders would not agree.
+func (s *session) requireInherits(ctx context.Context) error {
+	level, err := s.levelFor(ctx, format.Inherits)
+	if err == nil && !level.Has(format.Inherits) {
+		return errNoEnvironments
+	}
+	return err
+}
+
+// levelFor returns the cluster's level. If the one that it knows lacks a rule, it asks the members whether that is
+// still so.
+func (s *session) levelFor(ctx context.Context, rule format.Rule) (format.Level, error) {
+	if known := s.active.Load(); known != nil && known.Level.Has(rule) {
+		return known.Level, nil
+	}
+	if _, err := s.whoami(ctx); err != nil {
+		return 0, err
+	}
+	return s.active.Load().Level, nil
+}
+
+func (s *session) AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error) {
+	verbs := auth.List
+	if values {
+		verbs |= auth.Read
+	}
+	me, err := s.whoami(ctx)
+	return err == nil && auth.CallerWith(me.Rules).AllowNamespace(verbs, ns) == nil, err
+}
+
+// SetInherits only checks a dry run, as far as a client can.
+func (s *session) SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o client.WriteOptions) error {
+	m := metaOf(o)
+	if err := m.Validate(); err != nil {
+		return err
+	}
+	level, err := s.levelFor(ctx, format.Inherits)
+	if err != nil {
+		return err
+	}
+	if err := level.Require(format.Inherits, "inherits"); err != nil {
+		return err
+	}
+	if err := layers.CheckProtected(s.active.Load().Protected, ns, r.Inherits); err != nil || r.DryRun {
+		return err
+	}
+	t := &transaction{s: s, Write: request.NewWrite(s.author, ns, nil, m), key: m.IdempotencyKey}
+	t.Ops = []request.Op{request.SetInherits(r)}
+	_, err = t.run(ctx)
+	return err
+}
