@@ -45,6 +45,27 @@ func (r *run) lifecycleClient(ctx context.Context) {
 	}
 }
 
+// inherit changes the layers of the namespace that has the limits, which must not touch those, and reads them back.
+func (l *lifecycle) inherit() {
+	ns := pathOf("life/limited", "K").NS
+	r := dsv.InheritsRequest{Remove: l.keep == 1}
+	if l.keep > 2 {
+		r.Inherits = []dsv.Namespace{lifecyclePath.NS}
+	}
+	m := gateway.Meta{IdempotencyKey: fmt.Sprint("layers-", l.rnd.Uint64())}
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
+		_, err := c.Secrets.SetInherits(l.ctx, s, ns, r, m)
+		return err
+	})
+	l.insist(func(c *gateway.Gateway, s *gateway.Session) error {
+		got, err := c.Secrets.Inheritance(l.ctx, s, ns, dsv.ReadOptions{})
+		if err == nil && (got.Recorded == r.Remove || len(got.Inherits) != len(r.Inherits)) {
+			l.t.Errorf("after %+v, the record is %+v", r, got)
+		}
+		return err
+	})
+}
+
 // insist sends a request to random nodes until one answers it, or the run ends.
 func (l *lifecycle) insist(ask func(*gateway.Gateway, *gateway.Session) error) {
 	var err error
@@ -145,6 +166,7 @@ func (l *lifecycle) step(m gateway.Meta) {
 			return err
 		})
 		l.done.add("(lifecycle: limits)")
+		l.inherit()
 	case choice < 7:
 		n := l.rnd.IntN(len(l.versions))
 		v, kind := &l.versions[n], dsv.OpDeleteVersions

@@ -137,7 +137,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 			denied["verbs missing"] = n.Token(everything&^rt.Verbs, "team-a")
 		}
 		allowed := right[rt.Guard]
-		if strings.HasSuffix(rt.Pattern, "/mount") { // The gateway asks for a right in the mount.
+		if rt.Guard == api.Authenticated && strings.Contains(rt.Pattern, "{ns}") { // The gateway asks for a right there.
 			allowed = owner
 		}
 		if strings.HasPrefix(rt.Pattern, "/v1/audit/") { // Their handlers ask for the right.

@@ -133,6 +133,21 @@ var secretLines = []line{
 		shows: []string{`"max_versions":2`, `"cas_required":true`, `"oldest_version":2`, value("two")},
 	},
 	{
+		name:  "the layers of environments",
+		level: format.Inherits.Since(),
+		write: func(c *cell) {
+			base, err := dsv.ParseNamespace(c.ns.String() + "/base")
+			c.ok(nil, err)
+			c.put("K", "one")
+			c.ok(c.api().SetInherits(c.ctx, base, dsv.InheritsRequest{}, nil))
+			c.ok(c.api().SetInherits(c.ctx, c.ns, dsv.InheritsRequest{}, nil))
+			c.ok(c.api().SetInherits(c.ctx, c.ns, dsv.InheritsRequest{Inherits: []dsv.Namespace{base}}, nil))
+			c.ok(c.api().Put(c.ctx, dsv.Path{NS: base, Key: c.path("SHARED").Key}, dsv.SecretOf([]byte("two")), nil))
+		},
+		read:  func(r *reader) { r.get("inherits", "environment") },
+		shows: []string{`"recorded":true`, `"inherits":[]`, value("one"), value("two")},
+	},
+	{
 		name: "limits that were lifted",
 		write: func(c *cell) {
 			c.ok(c.api().SetLimits(c.ctx, c.ns, dsv.LimitsChange{MaxVersions: new(int64(1))}, nil))

@@ -140,7 +140,8 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 	ok = ok && flagged*int(m.config.N) <= 16000
 	ok = ok && (m.config.Level >= 6 || !slices.ContainsFunc(p.Ops, ofLevel6))
 	ok = ok && (m.config.Level >= 7 || !slices.ContainsFunc(p.Ops, ofLevel7))
-	ok = ok && (p.Inherited == nil || p.Inherited.NoDestroy == nil && p.Inherited.SyncMark == nil)
+	ok = ok && (p.Inherited == nil || p.Inherited.NoDestroy == nil && p.Inherited.SyncMark == nil && p.Inherited.Inheritance == nil)
+	ok = ok && !slices.ContainsFunc(p.Ops, func(op *metapb.Op) bool { return !m.inheritsFit(p, op) })
 	return ok && named <= 1000 && labeled <= 8 && (named <= 256 || len(p.Ops) == 1 || !slices.ContainsFunc(p.Ops, ofLevel4))
 }
 

@@ -127,12 +127,15 @@ func (m *Machine) setLimits(p *metapb.Prepare, o *metapb.TxRow) *metapb.TxRow {
 		o.Code, o.FailedOp = string(dsv.CodeExists), 1
 		return o
 	}
-	m.limits[p.Namespace] = changed(m.limits[p.Namespace], c)
-	if now := m.limits[p.Namespace]; syncs(p.Ops[0]) && now != nil {
+	now := changed(old, c)
+	m.limits[p.Namespace] = now
+	hasLimits := now != nil && (now.MaxVersions > 0 || now.TtlS > 0 || now.CasRequired || now.GetNoDestroy())
+	if syncs(p.Ops[0]) && hasLimits {
 		now.SyncMark = &p.Ops[0].Options.SyncMark
-	} else if now != nil && old != nil && c.MaxVersions == nil && c.TtlS == nil && c.CasRequired == nil {
+	} else if hasLimits && old != nil && c.MaxVersions == nil && c.TtlS == nil && c.CasRequired == nil {
 		now.SyncMark = old.SyncMark
 	}
+	m.setInherits(p)
 	o.State, o.Results = metapb.TxState_COMMITTED, []*metapb.OpResult{{Kind: setLimits}}
 	return o
 }

@@ -37,6 +37,25 @@ func TestView(t *testing.T) {
 	}
 }
 
+func TestViewHasAllLayers(t *testing.T) {
+	u := startCluster(t)
+	base, prod := apitest.MustPath(t, "shop/base", "B"), apitest.MustPath(t, "shop/prod", "B")
+	u.store(t, "shop/base", "A", "base", "B", "base")
+	u.store(t, "shop/prod", "B", "prod")
+	_, alone := u.view(t, "shop/data/prod/@all")
+	_, err := u.native.SetInherits(t.Context(), prod.NS, dsv.InheritsRequest{Inherits: []dsv.Namespace{base.NS}}, nil)
+	check(t, err)
+	fields, layered := u.view(t, "shop/data/prod/@all")
+	u.store(t, "shop/base", "A", "new")
+	_, changed := u.view(t, "shop/data/prod/@all")
+	if fmt.Sprint(fields) != "map[A:base B:prod]" || layered == alone || changed == layered {
+		t.Errorf("got %v, and the versions %d, %d and %d", fields, alone, layered, changed)
+	}
+	_, err = u.native.Purge(t.Context(), prod, nil)
+	check(t, err)
+	u.want(t, "GET shop/data/prod/@all", 400, "shop/prod:B was purged")
+}
+
 // The answers of a running cluster change only when its operator raises the level.
 func TestViewOnlyWarnsBelowItsLevel(t *testing.T) {
 	c := core.New(t, core.Options{Level: 8})
