@@ -129,8 +129,8 @@ func (c envCaller) Can(verbs auth.Verb, p dsv.Path) bool { return c.verbs[p].Has
 
 // Authorize also refuses to write a value outside the protected prefixes, so that a dry run reports that too.
 func (c envCaller) Authorize(verbs auth.Verb, p dsv.Path) error {
-	switch {
-	case len(c.verbs) == 0 && verbs == auth.Read: // The holders decide: see envSecrets.Read.
+	switch _, isKnown := c.verbs[p]; {
+	case !isKnown && verbs == auth.Read: // The holders decide: see envSecrets.Read.
 		return nil
 	case !c.Can(verbs, p):
 		if verbs == auth.Read && len(c.denied) < maxDenied {

@@ -1,7 +1,10 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"net/http"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -32,6 +35,21 @@ func (s *session) levelFor(ctx context.Context, rule format.Rule) (format.Level,
 		return 0, err
 	}
 	return s.active.Load().Level, nil
+}
+
+// Inheritance follows a read, so the level that the session knows is the cluster's.
+func (e envSecrets) Inheritance(ctx context.Context, ns dsv.Namespace, how dsv.Consistency) (dsv.Inheritance, error) {
+	active := e.s.active.Load()
+	if !active.Level.Has(format.Inherits) {
+		return dsv.Inheritance{}, nil
+	}
+	target := "/v1/ns/-/inherits?consistency=" + string(cmp.Or(how, dsv.Strict))
+	m := message{target: target, header: http.Header{"X-Dsv-Namespace": {ns.String()}}, id: rand.Text()}
+	record, err := agreed[dsv.Inheritance](ctx, e.s, ns, m)
+	if err != nil {
+		return record, err
+	}
+	return record, layers.CheckProtected(active.Protected, ns, record.Inherits)
 }
 
 func (s *session) AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error) {

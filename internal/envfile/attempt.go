@@ -5,12 +5,17 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // attempt is one pass over a file, from its reads to its write. The keys of its maps are reference IDs.
 type attempt struct {
 	*file
+
+	refs    []dotenv.Ref             // those of the file, each with the layer that it is read from
+	layers  map[sought]dsv.Namespace // of the keys that the request's namespace inherits
+	blocked map[sought]dsv.Fault     // the keys that its layers must not give
 
 	found  map[string]request.ReadResult // what the reads returned
 	values map[string]dsv.Secret         // to render with: what the file stores, or else what was read
@@ -26,10 +31,13 @@ type attempt struct {
 // try makes one attempt. It wipes the values that were read, except those that it returns.
 func (f *file) try(ctx context.Context) (dsv.Env, error) {
 	a := &attempt{
-		file:   f,
-		found:  map[string]request.ReadResult{},
-		values: map[string]dsv.Secret{},
-		stores: map[string]string{},
+		file:    f,
+		refs:    f.refs,
+		layers:  map[sought]dsv.Namespace{},
+		blocked: map[sought]dsv.Fault{},
+		found:   map[string]request.ReadResult{},
+		values:  map[string]dsv.Secret{},
+		stores:  map[string]string{},
 	}
 	err := a.run(ctx)
 	if err == nil && f.Answer == dsv.AnswerValues {
@@ -48,6 +56,9 @@ func (f *file) try(ctx context.Context) (dsv.Env, error) {
 
 func (a *attempt) run(ctx context.Context) error {
 	if err := a.read(ctx); err != nil {
+		return err
+	}
+	if err := a.readInherited(ctx); err != nil {
 		return err
 	}
 	a.resolve()

@@ -24,7 +24,8 @@ func (a *attempt) render(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		lookup := dotenv.Lookup(a.Namespace, a.At, a.values)
+		inNamespace := dotenv.Lookup(a.Namespace, a.At, a.values)
+		lookup := func(r dotenv.Ref) (dsv.Secret, bool) { return inNamespace(a.inLayer(r)) }
 		text, faults := dotenv.RenderTemplate(a.plan.Template, lookup, dialect, meter)
 		defer clear(text)
 		if !utf8.Valid(text) {

@@ -51,7 +51,9 @@ func (a *attempt) resolve() {
 // stateOf returns the state of a reference: one of the dsv.Ref constants, or the code of a fault.
 func (a *attempt) stateOf(r dotenv.Ref) string {
 	err := a.found[r.ID()].Err
-	switch {
+	switch fault, isBlocked := a.blockedBy(r); {
+	case isBlocked:
+		return string(fault.Code)
 	case r.Kind != dotenv.Secret:
 		return a.stores[r.ID()]
 	case err == nil || a.hasEnc(r.ID()):
@@ -138,6 +140,9 @@ func (f *file) givenOp(key dsv.Key) dsv.Op {
 
 // explain returns the fault that a code means for a reference, and false if the code is no fault.
 func (a *attempt) explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
+	if fault, isBlocked := a.blockedBy(r); isBlocked {
+		return faultOf(r, code, "is blocked: "+fault.Name+" "+fault.Detail), true
+	}
 	var detail string
 	switch code {
 	case dsv.CodeNotFound:

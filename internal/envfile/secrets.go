@@ -12,6 +12,8 @@ import (
 type Secrets interface {
 	// Read answers all questions as of one point in the log.
 	Read(ctx context.Context, ns dsv.Namespace, asked []request.ReadQuery, how dsv.Consistency) ([]request.ReadResult, error)
+	// Inheritance returns what a namespace has recorded about its layers.
+	Inheritance(ctx context.Context, ns dsv.Namespace, how dsv.Consistency) (dsv.Inheritance, error)
 	Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	// Answered returns the state of one of the caller's idempotency keys.

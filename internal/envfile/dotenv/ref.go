@@ -73,6 +73,9 @@ func (r Ref) ValueID() string {
 	return r.ID() + "#" + string(URLEncode([]byte(r.Field)))
 }
 
+// IsBare reports whether r is written without a namespace.
+func (r Ref) IsBare() bool { return r.implicitNS || r.NS.IsZero() }
+
 // Span returns the half-open range of bytes that r occupies in its text.
 func (r Ref) Span() (from, to int) { return r.at.from, r.at.to }
 

@@ -58,7 +58,7 @@ type Authenticator interface {
 
 // Secrets reads, lists and writes secrets and their metadata.
 type Secrets interface {
-	gatewayenv.Secrets // Read, Write and Batch
+	gatewayenv.Secrets // Read, Inheritance, Write and Batch
 
 	Get(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	Head(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
@@ -74,7 +74,6 @@ type Secrets interface {
 	Entries(ctx context.Context, s *gateway.Session, p dsv.Path) (dsv.Metadata, []gateway.Entry, error)
 	Environment(ctx context.Context, s *gateway.Session, ns dsv.Namespace, withValues bool) (gateway.Environment, error)
 	ReadLayers(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.EnvironmentOptions, withValues bool) (dsv.Environment, error)
-	Inheritance(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.Inheritance, error)
 	SetInherits(ctx context.Context, s *gateway.Session, ns dsv.Namespace, r dsv.InheritsRequest, m gateway.Meta) (dsv.InheritsResult, error)
 	Environments(ctx context.Context, s *gateway.Session, o dsv.EnvironmentsOptions) (dsv.Environments, error)
 	Effect(ctx context.Context, s *gateway.Session, ns dsv.Namespace, change dsv.PlannedChange) (dsv.Effect, error)

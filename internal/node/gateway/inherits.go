@@ -27,7 +27,6 @@ func (sec *Secrets) Inheritance(ctx context.Context, s *Session, ns dsv.Namespac
 	if err := s.Authorize(s.accessToLayers(ns)); err != nil {
 		return dsv.Inheritance{}, err
 	}
-	s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditMetadata, Path: dsv.Path{NS: ns}})
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
 	if _, err := sec.confirmNamespace(ctx, s, ns, o); err != nil {

@@ -15,6 +15,7 @@ import (
 // Secrets is what Process needs of [gateway.Secrets].
 type Secrets interface {
 	Read(ctx context.Context, s *gateway.Session, ns dsv.Namespace, asked []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error)
+	Inheritance(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ReadOptions) (dsv.Inheritance, error)
 	Write(ctx context.Context, s *gateway.Session, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *gateway.Session, ns dsv.Namespace, ops []dsv.Op, m request.Meta) (dsv.BatchResult, error)
 	IdempotencyKeyState(s *gateway.Session, ns dsv.Namespace, key string) (request.KeyState, error)
@@ -38,6 +39,11 @@ type sessionAdapter struct {
 
 func (c sessionAdapter) Read(ctx context.Context, ns dsv.Namespace, queries []request.ReadQuery, consistency dsv.Consistency) ([]request.ReadResult, error) {
 	return c.secrets.Read(ctx, c.session, ns, queries, consistency)
+}
+
+// Inheritance asks no holder, since it follows a Read of the namespace, which has made this node's state fresh enough.
+func (c sessionAdapter) Inheritance(ctx context.Context, ns dsv.Namespace, _ dsv.Consistency) (dsv.Inheritance, error) {
+	return c.secrets.Inheritance(ctx, c.session, ns, dsv.ReadOptions{Consistency: dsv.Local})
 }
 
 func (c sessionAdapter) Write(ctx context.Context, ns dsv.Namespace, op dsv.Op, m request.Meta) (dsv.Written, error) {

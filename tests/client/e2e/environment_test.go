@@ -290,6 +290,26 @@ func TestTheRecordOfLayers(t *testing.T) {
 	}
 }
 
+func TestATemplateReadsThroughRecordedLayers(t *testing.T) {
+	for root, c := range map[string]*client.Client{"open": ordinary(t), "safe": endToEnd(t)} {
+		s := newShop(t, c, root)
+		s.put(s.base, "A", "B", "LOST")
+		s.put(s.own, "B", "LOST")
+		must(c.Put(t.Context(), in(s.base, "A"), text("second"), nil))
+		must(c.Purge(t.Context(), in(s.own, "LOST"), nil))
+		s.inherit(s.given...)
+		file := fmt.Sprintf("A=secret(A)\nOLD=secret(A@-1)\nB=secret(B)\nOWN=secret(%s:A | default \"none\")\nC=enc('new')\n", s.own)
+		got, err := c.Env(t.Context(), s.own, dsv.EnvRequest{Text: []byte(file)}, nil)
+		if want := "A=second\nOLD=base\nB=own\nOWN=none\nC=new\n"; err != nil || got.Rendered != want {
+			t.Errorf("got %q and %v, want %q", got.Rendered, err, want)
+		}
+		_, err = c.Env(t.Context(), s.own, dsv.EnvRequest{Text: []byte(`L=secret(LOST | default "none")`)}, nil)
+		if e := dsv.AsError(err); e == nil || len(e.Faults) != 1 || !strings.Contains(e.Faults[0].Detail, "was purged") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 func TestProtectedAndOtherLayersDoNotMix(t *testing.T) {
 	_, err := endToEnd(t).SetInherits(t.Context(), fresh("safe"), dsv.InheritsRequest{Inherits: []dsv.Namespace{fresh("open")}}, nil)
 	wantError(t, err, dsv.CodeUnprotected)
