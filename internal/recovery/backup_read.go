@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 )
 
@@ -36,7 +37,11 @@ func NewReader(from io.Reader) (*Reader, error) {
 	}
 	var refusal Report
 	if decodeJSON(r.rawHeader, &refusal) == nil && refusal.Error != "" {
-		return nil, fmt.Errorf("no backup: %.1000q", refusal.Error)
+		detail := fmt.Sprintf("no backup: %.1000q", refusal.Error)
+		if refusal.Denied {
+			return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, detail)
+		}
+		return nil, errors.New(detail)
 	}
 	var stored storedHeader
 	if decodeJSON(r.rawHeader, &stored) != nil || stored.Format != backupFormat {

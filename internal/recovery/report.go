@@ -48,6 +48,8 @@ type Report struct {
 	NotStarted []int `json:"unopened"`
 	// Error says why the node has refused the request, or could not answer it.
 	Error string `json:"error"`
+	// Denied says that Error is about the token with which the request is signed.
+	Denied bool `json:"denied,omitzero"`
 
 	Brokers []string `json:"brokers"`           // see Client.NextLog
 	Topics  string   `json:"topics"`            // the prefix of the topics on Brokers

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/meta"
@@ -165,6 +166,7 @@ func (s *Source) reportFor(q *request) (Report, error) {
 func writeReport(w io.Writer, r Report, failure error) error {
 	if failure != nil {
 		r.Error = failure.Error()
+		r.Denied = dsv.KindOf(failure) == dsv.KindUnauthenticated || dsv.KindOf(failure) == dsv.KindDenied
 	}
 	return writeJSON(w, r)
 }
