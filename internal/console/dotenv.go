@@ -1,7 +1,6 @@
 package console
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,11 +10,15 @@ import (
 	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
-// parseDotenv returns the variables of a plain .env file in its order, and the names of those that only point into
-// another vault. Like dsvctl secret import, it refuses ciphertext and values on which programs disagree.
+// parseDotenv returns the variables of a plain .env file in its order. Like dsvctl secret import, it refuses
+// ciphertext, pointers into another vault, and values on which programs disagree.
 func parseDotenv(text []byte) ([]byte, error) {
 	const name = "the text"
-	if err := foreign.CheckFile(name, text); err != nil {
+	var guard foreign.Guard
+	if excess := new(dotenv.Size).Add(text).Excess(); excess != "" {
+		return nil, dsv.Invalid("", name+" has more than "+excess+": split it")
+	}
+	if err := guard.CheckFile(name, text); err != nil {
 		return nil, err
 	}
 	file, faults := dotenv.Parse(text)
@@ -26,6 +29,9 @@ func parseDotenv(text []byte) ([]byte, error) {
 		return nil, dsv.Invalid("", name+" has secret() or enc(), so it is a template. Use dsvctl env encrypt")
 	case len(file.Assignments()) > dsv.MaxBatchOps:
 		return nil, dsv.Invalid("", fmt.Sprintf("one save takes up to %d changes. Use dsvctl secret import", dsv.MaxBatchOps))
+	}
+	if faults := file.ForeignFaults(guard); len(faults) > 0 {
+		return nil, refusal(faults[0])
 	}
 	marked, faults := file.Mark(nil, false)
 	defer func() {
@@ -47,7 +53,6 @@ func parseDotenv(text []byte) ([]byte, error) {
 	}
 
 	var variables []dsv.Op
-	pointers := []string{}
 	for _, a := range file.Assignments() {
 		if a.NameOnly { // The word may be a part of a value, so it is not shown.
 			return nil, refusal(dsv.Fault{Line: a.Line, Detail: "is not NAME=value"})
@@ -59,19 +64,11 @@ func parseDotenv(text []byte) ([]byte, error) {
 		if slices.ContainsFunc(variables, func(v dsv.Op) bool { return v.Key == key }) {
 			continue
 		}
-		value := marked.Values[a.Name]
-		if e := foreign.EncryptionOf(a.Name, value.Reveal()); e != nil {
-			return nil, refusal(dsv.Fault{Line: a.Line, Name: a.Name, Detail: e.Describe()})
-		}
-		if foreign.VaultOf(value.Reveal()) != "" {
-			pointers = append(pointers, a.Name)
-		}
-		variables = append(variables, dsv.Op{Kind: dsv.OpPut, Key: key, Value: value})
+		variables = append(variables, dsv.Op{Kind: dsv.OpPut, Key: key, Value: marked.Values[a.Name]})
 	}
 
 	// The values bypass encoding/json, whose buffers cannot be wiped.
-	names, _ := json.Marshal(pointers) // Strings always encode.
-	answer := fmt.Appendf(nil, `{"pointers":%s,"variables":`, names)
+	answer := []byte(`{"variables":`)
 	return append(dsv.AppendList(answer, variables, func(v dsv.Op) dsv.Secret { return v.Value }), '}'), nil
 }
 

@@ -1,12 +1,14 @@
 package console
 
 import (
+	"bytes"
 	"encoding/json"
 	"time"
 	_ "time/tzdata" // A node's image and Windows have no list of zones.
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // ParsePath, followed by a name, is where the pages post a text to have it parsed. The program that serves the pages
@@ -29,11 +31,22 @@ func Parse(name string, body []byte) ([]byte, error) {
 		return matchSelector(body)
 	case "dotenv":
 		return parseDotenv(body)
+	case "value":
+		return checkValue(body)
 	}
 	return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such parser")
 }
 
 var errMalformed = dsv.Invalid("body", "is not JSON, or has a malformed field")
+
+// checkValue takes a key, a line end and a value. It refuses another tool's ciphertext or pointer.
+func checkValue(body []byte) ([]byte, error) {
+	key, value, _ := bytes.Cut(body, []byte("\n"))
+	if detail := (foreign.Guard{}).Fault(string(key), value); detail != "" {
+		return nil, dsv.Invalid("", "the value "+detail+" in dsvctl secret put")
+	}
+	return []byte("{}"), nil
+}
 
 // parseTime reads a time in the browser's zone.
 func parseTime(body []byte) ([]byte, error) {

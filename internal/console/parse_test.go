@@ -76,6 +76,9 @@ func TestTimesAndSelectors(t *testing.T) {
 		{"time", `{"text": "2040-07-01 12:00"}`, ""},
 		{"time", `{"text": "hush", "zone": "UTC"}`, ""},
 		{"time", `hush`, ""},
+		{"value", "DB\nhush", "{}"},
+		{"value", "DB\nop://shop/hush/password", ""},
+		{"value", "DB\n" + `{"password": "op://shop/hush/password"}`, ""},
 		{"selector", `{"text": "tier!=1", ` + labels + `}`, `{"matches":[false,true,true]}`},
 		{"selector", `{"text": "tier in (", ` + labels + `}`, `{"matches":[false,false,false]}`},
 	} {

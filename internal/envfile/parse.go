@@ -13,11 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
-// These are the limits of a file.
-const (
-	MaxText  = 1 << 20 // bytes
-	maxLines = 50_000
-)
+// MaxText bounds the bytes of a file.
+const MaxText = dotenv.MaxText
 
 // maxFaults bounds the faults in one answer. Each reference of the largest file can have one.
 const maxFaults = dotenv.MaxEnc + dotenv.MaxSecret
@@ -88,8 +85,8 @@ func (f *file) checkForm() error {
 		return textTooLarge(MaxText, "bytes")
 	case !utf8.Valid(f.Text):
 		return dsv.Invalid("text", "is not UTF-8")
-	case bytes.Count(f.Text, []byte("\n")) > maxLines:
-		return textTooLarge(maxLines, "lines")
+	case bytes.Count(f.Text, []byte("\n")) > dotenv.MaxLines:
+		return textTooLarge(dotenv.MaxLines, "lines")
 	}
 	return nil
 }

@@ -64,6 +64,7 @@ Exit codes: 0 no difference; 5 some difference.`,
 	cmd.Flags().BoolVarP(&o.recursive, "recursive", "r", false, "also compare the namespaces below an NS:")
 	o.AtFlag(cmd, "read OLD as it was at this time")
 	o.TakesLayers(a, cmd)
+	o.AllowFlag(cmd)
 	return cmd
 }
 
@@ -124,7 +125,13 @@ func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, c *client.Client
 		return environmentSide(a, c, arg)
 	case arg == "-" || !errors.Is(err, fs.ErrNotExist):
 		side.file, err = o.ReadEnv(ctx, a, arg)
-		return side, err
+		if err != nil {
+			return side, err
+		}
+		if faults := side.file.Parsed.ForeignFaults(o.Guard()); len(faults) > 0 {
+			return side, secretio.WithOutcome(side.file.Refuse(faults), "nothing was compared")
+		}
+		return side, nil
 	case len(known) > 0 && a.Flags.Namespace == "":
 		return side, cmdutil.Usage(arg + " is neither a file nor one of the environments " + strings.Join(known, ", ") +
 			". For a namespace, write " + arg + ": with the colon")

@@ -74,7 +74,7 @@ GitHub, that check is based only on their documentation.`,
 	o.register(a, cmd)
 	cmd.Flags().StringVar(&o.out.Name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&o.out.Mode, "mode", "", "permissions of the --out file, like 640 (0600 for a new one)")
-	cmd.Flag("allow").Usage = secretio.AllowUsage + ", or store their enc() values although those are ciphertext or references"
+	cmd.Flag("allow").Usage = secretio.AllowUsage + ", or are ciphertext or point into another vault"
 	o.ConsistencyFlag(cmd)
 	o.TakesLayers(a, cmd)
 	o.offline.Register(a, cmd)
@@ -141,6 +141,9 @@ func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.
 // isOtherText reports a file in which most lines are no assignments.
 func isOtherText(name string) bool {
 	text := resolve.PeekText(name)
+	if dotenv.ParseExcess(text) != "" {
+		return false
+	}
 	_, faults := dotenv.Parse(text)
 	return len(faults) > bytes.Count(text, []byte("="))
 }
@@ -153,6 +156,9 @@ func (o *envRenderOptions) render(
 		return err
 	}
 	defer plan.Wipe()
+	if faults := e.Parsed.ForeignFaults(o.Guard()); len(faults) > 0 {
+		return e.Refuse(faults)
+	}
 	if err := o.fetch(cmd.Context(), a, c, e, plan); err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package envcmd
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,13 +58,8 @@ func (s *storeOptions) planner(a *cmdutil.App) *envplan.Planner {
 		return dsv.Secret{}, false, nil
 	}
 	return &envplan.Planner{
-		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(a), Note: a.Note, IsExplicit: s.isGivenByFlag, Missing: missing,
+		Literal: s.literal, AllowEmpty: s.AllowEmpty, Guard: s.Guard(), Note: a.Note, Missing: missing,
 	}
-}
-
-// isGivenByFlag reports whether the user has given the value of name with --value.
-func (s *storeOptions) isGivenByFlag(name string) bool {
-	return slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
 }
 
 // approve makes the last checks before a plan is stored, and asks the user before it replaces several values.

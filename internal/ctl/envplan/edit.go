@@ -45,7 +45,7 @@ func (p *Planner) Edit(ctx context.Context, c *client.Client, e *resolve.File) (
 		}
 	}
 	ed := &Edit{planner: *p, c: c, old: e, read: got.References, offset: got.Position, since: map[dsv.Key]dsv.Position{}}
-	ed.planner.IsExplicit = func(string) bool { return true } // The values come from the user's editor.
+	ed.planner.edited = e
 	ed.Text, ed.opened = e.Parsed.ForEditing(e.Lookup)
 	return ed, nil
 }
@@ -92,9 +92,6 @@ func (ed *Edit) plan(ctx context.Context, text []byte) (e *resolve.File, plan do
 	}
 	if err != nil {
 		return nil, plan, err
-	}
-	for _, st := range plan.Stores {
-		ed.planner.Guard.Warn(st.Key.String(), st.Value.Reveal())
 	}
 	e.Original = text
 	if faults = append(RunFaults(e, plan.Template, false), ed.leaks(plan.Template, ed.old.Known(), e.Known())...); len(faults) > 0 {

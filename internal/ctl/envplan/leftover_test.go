@@ -41,7 +41,7 @@ func TestAStoredValueStaysNowhereInTheTemplate(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%q: %v", c.text, err)
 		}
-		p := Planner{Note: t.Logf, IsExplicit: func(string) bool { return true }}
+		p := Planner{Note: t.Logf}
 		values := map[string]dsv.Secret{}
 		if e, err = p.Mark(e, Selection{Names: []string{c.name}}, values); err != nil {
 			t.Fatalf("%q: %v", c.text, err)

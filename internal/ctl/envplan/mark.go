@@ -45,7 +45,7 @@ func (p *Planner) Mark(e *resolve.File, s Selection, values map[string]dsv.Secre
 		faults = notStored(e, s.Names, found, m.Skipped)
 	}
 	if len(faults) > 0 {
-		return nil, dotenv.Refusal(e.Name, p.Guard.ExplainFaults(e.Parsed, faults))
+		return nil, dotenv.Refusal(e.Name, e.Parsed.ExplainForeign(p.Guard, faults))
 	}
 	p.Note.Lines("left as it is", m.Skipped)
 	p.Note.Lines("note", m.LiteralNotes)

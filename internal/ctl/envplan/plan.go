@@ -13,22 +13,21 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // Planner determines which values of a file are to be stored. It does not contact the cluster.
 type Planner struct {
 	Literal    bool // an ambiguous value is meant as it is written
 	AllowEmpty bool
-	Guard      secretfile.Guard
+	Guard      foreign.Guard
 	Note       output.NoteFunc
 
-	// IsExplicit reports whether the user has supplied a value separately.
-	// Such a value is stored even if it looks like ciphertext.
-	IsExplicit func(name string) bool
 	// Missing gets the plaintext of an enc() that has none. found is false if there is no way to get it.
 	Missing func(ctx context.Context, key string) (value dsv.Secret, found bool, err error)
+
+	edited *resolve.File // in an editing session, the file whose secrets were opened
 }
 
 // Plan finds the plaintext of every enc() in e: in values, in the file itself, or from Missing. The caller wipes the plan.
@@ -54,12 +53,10 @@ func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]d
 	if len(plan.Missing) > 0 && len(faults) == 0 {
 		plan, faults = e.Parsed.Template(values, p.Literal)
 	}
+	guard := p.Guard.Within(e.Original)
 	for _, st := range plan.Stores {
 		name := st.Key.String()
-		if p.IsExplicit(name) {
-			continue
-		}
-		if detail := p.Guard.Fault(name, st.Value.Reveal()); detail != "" {
+		if detail := guard.Fault(name, st.Value.Reveal()); detail != "" && !p.wasOpened(st.Value) {
 			faults = append(faults, dsv.Fault{Line: st.Line, Name: name, Code: dsv.CodeInvalid, Detail: detail})
 		}
 	}
@@ -70,6 +67,19 @@ func (p *Planner) Plan(ctx context.Context, e *resolve.File, values map[string]d
 	p.Note.Lines("note", plan.LiteralNotes)
 	p.reportRequoted(plan.Requoted)
 	return plan, p.validate(e, plan)
+}
+
+// wasOpened reports whether the editor has shown a value, which is then stored already.
+func (p *Planner) wasOpened(value dsv.Secret) bool {
+	if p.edited == nil {
+		return false
+	}
+	for _, known := range p.edited.Known() {
+		if bytes.Equal(known.Reveal(), value.Reveal()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *Planner) reportRequoted(names []string) {

@@ -129,6 +129,13 @@ func CheckPrivate(name, unless string) error {
 		name, describeAccess(was), disk.MakePrivateCommand(name), unless))
 }
 
+// IsStream reports whether name is a pipe, or an open file of a process like /dev/stdout. Writing to it replaces nothing.
+func IsStream(name string) bool {
+	_, process, _ := Resolve(name)
+	info, err := os.Stat(name)
+	return err == nil && (process || info.Mode()&fs.ModeNamedPipe != 0)
+}
+
 // OthersCanRead reports whether f is a regular file that is not private.
 func OthersCanRead(f *os.File) bool {
 	info, err := f.Stat()

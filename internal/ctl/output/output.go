@@ -72,9 +72,28 @@ func YesNo(b bool) string {
 type NoteFunc func(format string, args ...any)
 
 // Lines prints a note for each line of a file that does not stop the command, but may not do what was meant.
+// Many lines with the same detail share one note.
 func (note NoteFunc) Lines(level string, lines []dsv.Fault) {
+	const maxAlike = 5
+	alike := map[string][]string{}
 	for _, f := range lines {
-		note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)
+		place := f.Name
+		if f.Line > 0 {
+			place = fmt.Sprintf("%s (line %d)", f.Name, f.Line)
+		}
+		alike[f.Detail] = append(alike[f.Detail], place)
+	}
+	for _, f := range lines {
+		switch places := alike[f.Detail]; {
+		case len(places) == 0: // The note has been printed.
+		case len(places) > maxAlike:
+			note("%s: each of these %d %s: %s", level, len(places), f.Detail, strings.Join(places, ", "))
+			delete(alike, f.Detail)
+		case f.Line == 0:
+			note("%s: %s %s", level, f.Name, f.Detail)
+		default:
+			note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)
+		}
 	}
 }
 

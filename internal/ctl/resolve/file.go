@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
-// MaxFileSize bounds the size of a .env file.
+// MaxFileSize bounds a template of any text, and a .env file that is imported or has been rendered.
 const MaxFileSize = 16 << 20
 
 // File is a .env file that was read without a fault.
@@ -64,8 +64,12 @@ func PeekText(name string) (text []byte) {
 	return text
 }
 
-// Peek is like PeekText, but parses the file. It returns nil if the file has a fault.
+// Peek is like PeekText, but parses the file. It returns nil if the file has a fault, or is too large.
 func Peek(name string) *dotenv.File {
-	f, _ := dotenv.Parse(PeekText(name))
+	text := PeekText(name)
+	if dotenv.ParseExcess(text) != "" {
+		return nil
+	}
+	f, _ := dotenv.Parse(text)
 	return f
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // Inputs are the environment and the files that a program gets.
@@ -107,7 +108,7 @@ func CheckFiles(e *resolve.File, allow []string) error {
 	}
 	for _, part := range e.Parts() {
 		file := part.Parsed.WithVariables(anyValue, lookup)
-		faults := slices.Concat(loaderFaults(part.Parsed, e.Only, allow), file.UnexpandedFaults(), file.GluedReferences())
+		faults := slices.Concat(unallowedFaults(part.Parsed, e.Only, allow), file.UnexpandedFaults(), file.GluedReferences())
 		for _, r := range part.Parsed.References() {
 			if r.Kind != dotenv.Secret {
 				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "is not stored yet: run dsvctl env encrypt"})
@@ -172,11 +173,16 @@ func check(e *resolve.File, allow []string) error {
 		return &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.NS.String() + ": check the namespace"}
 	}
 	for _, part := range e.Parts() {
-		if faults := loaderFaults(part.Parsed, e.Only, allow); len(faults) > 0 {
+		if faults := unallowedFaults(part.Parsed, e.Only, allow); len(faults) > 0 {
 			return part.Refuse(faults)
 		}
 	}
 	return nil
+}
+
+// unallowedFaults returns a fault for each line that a program gets only with --allow.
+func unallowedFaults(f *dotenv.File, only, allow []string) []dsv.Fault {
+	return append(loaderFaults(f, only, allow), f.ForeignFaults(foreign.Guard{Allowed: allow})...)
 }
 
 // BuildInputs builds the inputs for e after Fetch or Restore, and wipes the values in e.

@@ -100,7 +100,8 @@ it does not exist, and otherwise one of dsvctl's own.`,
 	f.StringSliceVar(&r.Except, "except", nil, "without a .env file: leave out these keys or patterns")
 	cmd.MarkFlagsMutuallyExclusive("only", "except")
 	f.StringSliceVar(&r.allow, "allow", nil, "also pass these variables, "+
-		"although they can make programs run other code (like NODE_OPTIONS) or hold dsvctl's token")
+		"although they can make programs run other code (like NODE_OPTIONS), hold dsvctl's token, "+
+		"are ciphertext or point into another vault")
 	f.BoolVar(&r.watch, "watch", false, "stay as the parent, and restart the program when a secret changes")
 	f.BoolVar(&r.mask, "mask", false, maskUsage)
 	f.StringVar(&r.signal, "signal", "", "send this signal, like HUP, instead of restarting; secret files are updated first, but variables cannot change")

@@ -45,7 +45,7 @@ func newExport(a *cmdutil.App) *cobra.Command {
 		Long: `Write the values of a namespace in a form that dsvctl secret import reads: a
 JSON or YAML object, or a folder with a file for each secret. In an object, a
 secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
-output, or YAML with -o yaml. JSON can hold only text.
+output, or YAML with -o yaml, and so does a pipe. JSON can hold only text.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
 --format writes any format of dsvctl env render, whatever the file's name.
@@ -67,9 +67,10 @@ An export is not a backup: it has no history and is not encrypted.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to := list[0]
 		isFolder := strings.HasSuffix(filepath.ToSlash(to), "/")
-		format := cmp.Or(o.format, exportFormatOf(to, a.Settings.Output))
+		isStream := to == "-" || outfile.IsStream(to)
+		format := cmp.Or(o.format, exportFormatOf(to, isStream, a.Settings.Output))
 		asYAML := format == "yaml"
-		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || format == "" && !isFolder) {
+		if _, err := os.Lstat(filepath.Clean(to)); !isStream && (err == nil || format == "" && !isFolder) {
 			return cmdutil.Usage("name a file or folder that does not exist yet, and ends with .env, .json, .yaml or /")
 		}
 		if err := secretio.RefuseEmptyLists(cmd); err != nil {
@@ -137,14 +138,18 @@ func (o *exportOptions) read(ctx context.Context, a *cmdutil.App, c *client.Clie
 }
 
 // exportFormatOf returns the format that the name of a file stands for, or "". printed is the value of -o.
-func exportFormatOf(file, printed string) string {
+func exportFormatOf(file string, isStream bool, printed string) string {
 	switch ext := strings.ToLower(filepath.Ext(file)); {
-	case ext == ".yaml", ext == ".yml", file == "-" && printed == "yaml":
+	case ext == ".yaml", ext == ".yml":
 		return "yaml"
-	case ext == ".json", file == "-":
+	case ext == ".json":
 		return "json"
 	case ext == ".env", strings.HasPrefix(filepath.Base(file), ".env.") && ext != ".dsv": // A template gets committed.
 		return "env"
+	case isStream && printed == "yaml":
+		return "yaml"
+	case isStream:
+		return "json"
 	}
 	return ""
 }
@@ -175,6 +180,9 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 	if err != nil {
 		return err
 	}
+	if dialect.IsKubernetes() {
+		encode = func(all transfer.Secrets) ([]byte, error) { return all.EncodeKubernetes(dialect, got.Attributes()) }
+	}
 	all := got.Values()
 	text, err := encode(all)
 	if err != nil {
@@ -199,7 +207,8 @@ func writeExport(ctx context.Context, a *cmdutil.App, to string, text []byte, se
 		return err
 	}
 	a.Note("exporting %s", output.Pluralize(secrets, "secret"))
-	if err := file.Commit(text); err != nil || to == "-" {
+	isStream := file.Stream() != nil // It may be standard output.
+	if err := file.Commit(text); err != nil || isStream {
 		return err
 	}
 	return printExported(a, to, secrets)

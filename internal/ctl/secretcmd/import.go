@@ -49,6 +49,9 @@ Sources:
                   the content. Each value is a secret. Objects, sections and the
                   A:B of a name A:B:C become sub-namespaces. To keep using a .env
                   file, see env encrypt.
+                  In the CSV of a password manager, folders become namespaces,
+                  TITLE has the password, and TITLE.username and the like have
+                  the rest. --format csv:name=TITLE,value=TITLE chooses columns.
                   Of the JSON or YAML that Kubernetes, AWS, Google Cloud, Azure,
                   Doppler, Infisical or bao kv get prints, only the secrets are
                   taken; --format json:plain or yaml:plain takes each value.
@@ -126,7 +129,7 @@ To store such a value as it is, name it with --allow.`,
 func (o *importOptions) importOne(ctx context.Context, a *cmdutil.App, c *client.Client, from, ns string) error {
 	in := &transfer.Importer{
 		Namespace: ns, Except: o.except, Format: o.format, Literal: o.literal, AllowEmpty: o.AllowEmpty,
-		DropDeleted: o.sync.dropDeleted, Guard: o.Guard(a), Note: a.Note,
+		DropDeleted: o.sync.dropDeleted, Guard: o.Guard(), Note: a.Note,
 	}
 	if !o.mounts {
 		defer in.WarnOfMount(ctx, c) // It comes last, where it is seen.
@@ -181,8 +184,8 @@ func (o *importOptions) read(ctx context.Context, a *cmdutil.App, in *transfer.I
 }
 
 func (o *importOptions) readFile(ctx context.Context, a *cmdutil.App, in *transfer.Importer, name string) error {
-	if o.format != "" && !slices.Contains(transfer.Formats, o.format) {
-		return cmdutil.Usage("--format must be one of " + strings.Join(transfer.Formats, ", "))
+	if o.format != "" && !secretfile.Format(o.format).IsCSV() && !slices.Contains(transfer.Formats, o.format) {
+		return cmdutil.Usage("--format must be one of " + strings.Join(transfer.Formats, ", ") + ", or " + secretfile.ColumnsUsage)
 	}
 	o.Screen = func(r io.Reader) io.Reader { return secretfile.CheckingReader(r, name, secretfile.Format(o.format)) }
 	text, err := o.InputText(ctx, a, name, "a file of names and values", secretfile.MaxSize)

@@ -105,6 +105,9 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 			return dsv.Written{}, err
 		}
 		defer value.Wipe()
+		if detail := flags.Guard().Fault(p.String(), value.Reveal()); detail != "" {
+			return dsv.Written{}, dsv.Invalid("", "the value of "+p.String()+" "+detail)
+		}
 		if flags.field != "" {
 			f := fieldWrite{name: flags.field, text: value, promptedAt: promptedAt, mayCreate: verb != "update", mayUpdate: verb != "create"}
 			f.store = func(ctx context.Context, write writeFunc, object dsv.Secret, o client.WriteOptions) (dsv.Written, error) {
@@ -132,6 +135,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 	cmd.Flags().BoolVar(&flags.isJSON, "json", false, "the value is a JSON object, and Vault's clients see its fields")
 	flags.AllowEmptyFlag(cmd)
 	flags.ExactFlag(cmd)
+	flags.AllowFlag(cmd)
 	return cmd
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"strings"
 )
 
 const (
@@ -61,7 +62,8 @@ func (s *checkingReader) checkHead() error {
 		format, _ = Detect(s.name, head) // A file without a format is refused later, if it is small.
 	}
 	onlyComments := len(comments.Find(head)) == len(head)
-	isFlat := format == "" || format == Env || format == CSV || format == Properties
+	isFlat := format == "" || format == Env || strings.HasPrefix(string(format), "env:") ||
+		format.Syntax() == CSV || format == Properties
 	s.isSmall = isFlat && !(onlyComments && s.format == "")
 	return checkDepth(head, format)
 }

@@ -10,135 +10,133 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// These are the titles of the two columns, in lower case and without punctuation. An earlier one wins.
-var (
-	nameTitles  = []string{"name", "key", "secretname", "keyname", "variable", "variablename", "parameter", "parametername", "title", "path", "account"}
-	valueTitles = []string{"value", "secretvalue", "parametervalue", "password", "loginpassword", "secret"}
-)
+// maxCSVCells bounds the cells of a file that are not empty, since each can become a secret.
+const maxCSVCells = 500_000
 
-// maxTitleLines is how many lines may stand above the header.
-const maxTitleLines = 20
-
-// csvHeader is the line that names the columns.
-type csvHeader struct {
-	line, end   int // its number, and the offset after it
-	separator   rune
-	padded      bool // a blank follows each separator
-	titles      []string
-	name, value int
+// csvRow is a row that is not empty. It has at least the cells of the name and the value.
+type csvRow struct {
+	line  int
+	cells []string
 }
 
-// findCSVHeader returns the first line that has titles for a name and a value, or nil.
-func findCSVHeader(text []byte) *csvHeader {
-	h := &csvHeader{}
-	for line := range bytes.Lines(text) {
-		h.line++
-		h.end += len(line)
-		if h.line > maxTitleLines || len(line) > maxPath {
-			break
-		}
-		for _, h.separator = range ",;\t|" {
-			h.padded = h.separator != '\t' && bytes.Contains(line, []byte{byte(h.separator), ' '})
-			h.titles, _ = h.reader(line).Read() // A malformed line is no header.
-			h.name = column(h.titles, nameTitles)
-			h.value = column(h.titles, valueTitles)
-			if h.name >= 0 && h.value >= 0 {
-				return h
-			}
-		}
+// cell returns "" for a column that the file or the row lacks.
+func (r csvRow) cell(column int) string {
+	if column < 0 || column >= len(r.cells) {
+		return ""
 	}
-	return nil
+	return r.cells[column]
 }
 
-// column returns the index of the title that comes first in known, or -1.
-func column(titles, known []string) int {
-	for _, want := range known {
-		for i, title := range titles {
-			isSign := func(r rune) bool { return r == '_' || r == '-' || unicode.IsSpace(r) }
-			if strings.EqualFold(strings.Join(strings.FieldsFunc(title, isSign), ""), want) {
-				return i
-			}
-		}
+// csvTable is a file with a header.
+type csvTable struct {
+	*csvHeader
+	rows        []csvRow
+	isUnescaped bool // the backslashes of KeePass have been removed
+}
+
+// readCSV takes a secret from each row below the header, or several from each entry of a password manager.
+func readCSV(text []byte, format Format) (Content, error) {
+	chosen, _ := format.columns()
+	h, err := findCSVHeader(text, chosen)
+	if err != nil {
+		return Content{}, err
 	}
-	return -1
-}
-
-func (h *csvHeader) reader(text []byte) *csv.Reader {
-	r := csv.NewReader(bytes.NewReader(text))
-	r.Comma = h.separator
-	r.TrimLeadingSpace = h.padded
-	r.FieldsPerRecord = -1
-	return r
-}
-
-// readCSV takes a secret from each row below the header.
-func readCSV(text []byte) (c Content, _ error) {
-	h := findCSVHeader(text)
-	if h == nil {
-		return c, &Error{1, "there is no header line: add one above the rows, with the columns name and value, like name,value"}
+	t := &csvTable{csvHeader: h}
+	body := text[h.end:]
+	if bytes.HasPrefix(text, []byte(keePassHeader)) {
+		body, t.isUnescaped = unescapeKeePass(body)
 	}
-	c.Notes = h.notes()
-	r := h.reader(text[h.end:])
+	if err := t.readRows(body); err != nil {
+		return Content{}, err
+	}
+	if h.hasLogins {
+		return t.logins(), nil
+	}
+	c := Content{Notes: h.notes(nil)}
+	for _, row := range t.rows {
+		c.Fields = append(c.Fields, t.field(row, append(t.folderOf(row), pathOf(strings.TrimSpace(row.cell(h.name)))...)))
+	}
+	return c, nil
+}
+
+func (t *csvTable) readRows(body []byte) error {
+	r := t.reader(body)
+	r.ReuseRecord = true
+	filled := 0
 	for {
-		row, err := r.Read()
+		cells, err := r.Read()
 		if err == io.EOF {
-			return c, nil
+			return nil
 		}
 		if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
-			return Content{}, &Error{h.line + syntax.StartLine, `a quote is out of place or never closed: put the whole cell in double quotes, and write "" for each " in it`}
+			return &Error{t.line + syntax.StartLine, `a quote is out of place or never closed: put the whole cell in double quotes, and write "" for each " in it`}
 		}
 		line, _ := r.FieldPos(0)
-		line += h.line
+		line += t.line
 		switch {
-		case strings.TrimSpace(strings.Join(row, "")) == "", slices.Equal(row, h.titles): // Joined files repeat the header.
-		case len(row) > len(h.titles):
-			return Content{}, &Error{line, fmt.Sprintf("the row has more cells than the header: put a value with %q in double quotes", h.separator)}
-		case len(row) <= max(h.name, h.value):
-			return Content{}, &Error{line, "the row lacks its name or its value: remove it, or put a value of several lines in double quotes"}
-		default:
-			c.Fields = append(c.Fields, h.field(line, row[h.name], row[h.value]))
+		case strings.TrimSpace(strings.Join(cells, "")) == "", slices.Equal(cells, t.titles): // Joined files repeat the header.
+			continue
+		case len(cells) > len(t.titles):
+			return &Error{line, fmt.Sprintf("the row has more cells than the header: put a value with %q in double quotes", t.separator)}
+		case len(cells) <= max(t.name, t.value):
+			return &Error{line, "the row lacks its name or its value: remove it, or put a value of several lines in double quotes"}
 		}
+		for _, cell := range cells {
+			filled += min(len(cell), 1)
+		}
+		if filled > maxCSVCells {
+			return &Error{line, "the file has more than 500,000 filled cells, the limit for CSV: split it"}
+		}
+		t.rows = append(t.rows, csvRow{line, slices.Clone(cells)})
 	}
 }
 
-// notes says what of the file is left out.
-func (h *csvHeader) notes() (notes []string) {
-	if h.line > 1 {
-		notes = append(notes, fmt.Sprintf("line %d names the columns, and the lines above it are left out", h.line))
-	}
-	var others []string
-	for i, title := range h.titles {
-		if i != h.name && i != h.value && title != "" {
-			others = append(others, title)
+// folderOf returns the namespaces for the folder of a row. LastPass has backslashes between the levels.
+func (t *csvTable) folderOf(row csvRow) (path []string) {
+	for level := range strings.FieldsFuncSeq(row.cell(t.folder), func(r rune) bool { return r == '/' || r == '\\' }) {
+		level = strings.TrimSpace(level)
+		if strings.Trim(level, ".") == "" { // No namespace has such a name.
+			level = "_" + level
 		}
+		path = append(path, dsv.EscapeSegment(level))
 	}
-	if others != nil {
-		notes = append(notes, fmt.Sprintf("the column %s has the names, and %s the values. These are left out: %s",
-			h.titles[h.name], h.titles[h.value], strings.Join(others, ", ")))
-	}
-	return notes
+	return path
 }
 
-// The export of LastPass can have the entities of HTML, and that of KeePass has a backslash before each backslash.
-// Each is recognized by a title that only it has.
-var (
-	lastPassTitles = []string{"grouping"}
-	keePassTitles  = []string{"loginname"}
-	htmlEntity     = lazy.Regexp(`&(?:amp|lt|gt|quot);`)
-)
+// keePassHeader begins the export of KeePass, which has a backslash before each backslash and quote.
+const keePassHeader = `"Account","Login Name","Password",`
 
-func (h *csvHeader) field(line int, name, value string) Field {
-	f := Field{Line: line, Path: pathOf(strings.TrimSpace(name)), Value: value}
+// unescapeKeePass returns the rows as ordinary CSV. If any backslash is no escape, KeePass has not written
+// the file, and it is returned as it is.
+func unescapeKeePass(body []byte) (_ []byte, ok bool) {
+	if strings.Contains(strings.NewReplacer(`\\`, "", `\"`, "").Replace(string(body)), `\`) {
+		return body, false
+	}
+	return []byte(strings.NewReplacer(`\\`, `\`, `\"`, `""`).Replace(string(body))), true
+}
+
+var htmlEntity = lazy.Regexp(`&(?:amp|lt|gt|quot);`)
+
+// LastPass and KeePass are each recognized by a title that only it has.
+func (h *csvHeader) isLastPass() bool { return slices.Contains(h.plain, "grouping") }
+func (h *csvHeader) isKeePass() bool  { return slices.Contains(h.plain, "loginname") }
+
+// field returns the value of a row under a path.
+func (t *csvTable) field(row csvRow, path []string) Field {
+	value := row.cell(t.value)
+	f := Field{Line: row.line, Path: path, Value: value}
 	switch {
-	case strings.ContainsFunc(name, unicode.IsControl):
+	case strings.ContainsFunc(strings.TrimSpace(row.cell(t.name)), unicode.IsControl):
 		f.Fault = "has a line end or another control character in its name: check the quotes of the row"
-	case htmlEntity().MatchString(value) && column(h.titles, lastPassTitles) >= 0:
+	case t.isLastPass() && htmlEntity().MatchString(value):
 		f.Ambiguity = "is ambiguous: it can be read with &amp; and the like as text, or as HTML escapes, which LastPass may write"
-	case strings.Contains(value, `\\`) && column(h.titles, keePassTitles) >= 0:
+	case t.isKeePass() && !t.isUnescaped && strings.Contains(value, `\\`):
 		f.Ambiguity = `is ambiguous: it can be read with \\ as two characters, or as one \, as KeePass writes it`
+	case t.hasLogins && !t.padded && t.column(urlTitles) >= 0: // A password manager writes each password as it is.
 	case strings.Contains(value, `\n`) && !isJSONObject(value): // Infisical writes a line end so.
 		f.Ambiguity = `is ambiguous: it can be read with \n as two characters, or as a newline`
 	case strings.TrimSpace(value) != value && !strings.Contains(value, "\n"):

@@ -72,7 +72,7 @@ func Detect(name string, text []byte) (Format, error) {
 			return YAML, nil
 		}
 		return JSON, nil
-	case hint == CSV && findCSVHeader(text) != nil && !IsEnv(text):
+	case hint == CSV && hasCSVHeader(text) && !IsEnv(text):
 		return CSV, nil
 	case yamlStart.Match(start) && start[0] != '[' && hint != INI && hint != MySQL:
 		return YAML, nil
@@ -153,8 +153,13 @@ func hintOrEnv(text []byte, hint Format) Format {
 	return hint
 }
 
+func hasCSVHeader(text []byte) bool {
+	h, _ := findCSVHeader(text, chosenColumns{})
+	return h != nil
+}
+
 func beginsWithCSVHeader(text []byte) bool {
-	h := findCSVHeader(text)
+	h, _ := findCSVHeader(text, chosenColumns{})
 	return h != nil && !bytes.Contains(bytes.TrimPrefix(text[:h.end], []byte("sep=")), []byte("="))
 }
 
@@ -176,8 +181,11 @@ func hasSectionOutsideValues(text []byte) bool {
 	return true
 }
 
-// IsEnv reports whether a text is also a well-formed .env file.
+// IsEnv reports whether a text is also a well-formed .env file, and not too long for one.
 func IsEnv(text []byte) bool {
+	if dotenv.ParseExcess(text) != "" {
+		return false
+	}
 	file, faults := dotenv.Parse(text)
 	isSection := func(x dotenv.Assignment) bool { return x.NameOnly && x.Name[0] == '[' }
 	return len(faults) == 0 && !slices.ContainsFunc(file.Assignments(), isSection)

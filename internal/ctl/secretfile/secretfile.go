@@ -48,8 +48,11 @@ const (
 	looseSuffix = ":loose"
 )
 
-// Syntax returns the format without the suffix :plain or :loose.
+// Syntax returns the format without the suffix :plain or :loose, or the columns of CSV.
 func (f Format) Syntax() Format {
+	if f.IsCSV() {
+		return CSV
+	}
 	return Format(strings.TrimSuffix(strings.TrimSuffix(string(f), plainSuffix), looseSuffix))
 }
 
@@ -143,12 +146,18 @@ func isCutPEM(value string) bool {
 	return strings.HasPrefix(strings.TrimLeft(value, `"'`), "-----BEGIN ") && !strings.Contains(value, "-----END ")
 }
 
+// maxPropertiesLines bounds the memory for a file of many short lines.
+const maxPropertiesLines = 250_000
+
 // Read reads a text in UTF-8, in any format but Env. The error is an [*Error].
 func Read(text []byte, format Format) (Content, error) {
 	if err := checkDepth(text, format); err != nil {
 		return Content{}, err
 	}
 	text = normalize(text)
+	if format == Properties && bytes.Count(text, []byte("\n")) > maxPropertiesLines {
+		return Content{}, &Error{maxPropertiesLines + 1, "the file has more than 250,000 lines, the limit for Java properties: split it"}
+	}
 	var notes []string
 	if format == Properties && !utf8.Valid(text) {
 		converted, note := fromLatin1(text)
@@ -180,7 +189,7 @@ func parse(text []byte, format Format) (Content, error) {
 	case TOML:
 		return readTOML(text)
 	case CSV:
-		return readCSV(text)
+		return readCSV(text, format)
 	case Properties:
 		return readProperties(text)
 	case MySQL:

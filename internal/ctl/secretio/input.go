@@ -14,8 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/ctl/terminal"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // InputOptions are the flags of the commands that read a value or a file. Each command adds those that it takes.
@@ -38,15 +38,20 @@ func (o *InputOptions) ExactFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.exact, "exact", false, "store the value byte for byte: keep a trailing newline, and do not convert UTF-16")
 }
 
+// AllowFlag adds --allow to a command that takes values for secrets.
+func (o *InputOptions) AllowFlag(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&o.Allowed, "allow", nil, "take these names or patterns as they are, even if a value is ciphertext or points into another vault")
+}
+
 // AllowEncryptedFlag adds --allow and --allow-encrypted to a command that stores the values of a file.
 func (o *InputOptions) AllowEncryptedFlag(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&o.Allowed, "allow", nil, "store these names or patterns as they are, even if a value is ciphertext or points into another vault")
+	o.AllowFlag(cmd)
 	cmd.Flags().BoolVar(&o.allowEncrypted, "allow-encrypted", false, "like --allow for every value, also of a file that sops has encrypted")
 }
 
 // Guard returns the check for ciphertext, and for references into other vaults.
-func (o *InputOptions) Guard(a *cmdutil.App) secretfile.Guard {
-	return secretfile.Guard{Allow: o.allowEncrypted, Allowed: o.Allowed, Note: a.Note}
+func (o *InputOptions) Guard() foreign.Guard {
+	return foreign.Guard{Allow: o.allowEncrypted, Allowed: o.Allowed}
 }
 
 // Value reads a secret from where arg says: "-" is standard input, "@FILE" a
@@ -67,7 +72,6 @@ func (o *InputOptions) Value(ctx context.Context, a *cmdutil.App, arg, what stri
 		a.Note("note: the value of %s is text in UTF-16, and is stored as UTF-8; --exact keeps its bytes", what)
 		v, err = o.toUTF8(v, strings.TrimPrefix(arg, "@"), "the value of "+what)
 	}
-	o.Guard(a).Warn(what, v.Reveal())
 	if line := textfile.WithoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !o.exact && textfile.IsLine(line) {
 		return dsv.SecretOf(line), nil
 	} else if err == nil && !o.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {

@@ -48,8 +48,8 @@ func (o *OutFlags) Prepare(ctx context.Context, size int) (*outfile.File, error)
 		return nil, nil
 	}
 	mode, err := strconv.ParseUint(cmp.Or(o.Mode, "0"), 8, 9)
-	if err != nil || o.Mode != "" && mode&0o600 != 0o600 {
-		return nil, cmdutil.Usage("--mode must be like 600 or 640, and let the owner read and write")
+	if err != nil || o.Mode != "" && mode&0o400 == 0 {
+		return nil, cmdutil.Usage("--mode must be like 600, 640 or 440, and let the owner read")
 	}
 	if o.Mode == "" {
 		if err := outfile.CheckPrivate(o.Name, ", or give --mode. Its current contents will be replaced"); err != nil {

@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 )
 
 // dotenvCase is a case of testdata/dotenv.json. "hush" stands for a secret.
@@ -22,7 +21,7 @@ type dotenvCase struct {
 // importDotenv reads a text as dsvctl secret import --allow-empty reads a .env file.
 func importDotenv(text string, notes io.Writer) (map[string]string, error) {
 	note := notesTo(notes)
-	in := Importer{Namespace: "a", Format: "env", AllowEmpty: true, Guard: secretfile.Guard{Note: note}, Note: note}
+	in := Importer{Namespace: "a", Format: "env", AllowEmpty: true, Note: note}
 	if err := in.ReadFile(".env", []byte(text)); err != nil {
 		return nil, err
 	}

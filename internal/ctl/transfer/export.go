@@ -73,8 +73,12 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 		}
 		faults[i].Line = 0
 	}
+	return nil, exportRefusal(faults)
+}
+
+func exportRefusal(faults []dsv.Fault) error {
 	const detail = "nothing was exported: leave these out with --except, or choose another --format"
-	return nil, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
+	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
 }
 
 // EncodeShellExport is EncodeEnv for a shell, with a last line that exports all names to the programs that it starts.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/base/textfile"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 )
 
 // FuzzFiles reads any text as a file to import. What an import finds no fault in has names that can be stored.
@@ -20,7 +19,7 @@ func FuzzFiles(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, saved []byte) {
 		text, err := textfile.ToUTF8(saved)
-		in := &Importer{Namespace: "a", Note: notesTo(io.Discard), Guard: secretfile.Guard{Note: notesTo(io.Discard)}}
+		in := &Importer{Namespace: "a", Note: notesTo(io.Discard)}
 		if err != nil || in.ReadFile("file", text) != nil || len(in.faults) > 0 {
 			return
 		}

@@ -1,14 +1,15 @@
 package transfer
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/ctl/migrate/vault"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // Importer collects the secrets of one source, and the faults in them. Call one of the Read methods and then
@@ -20,7 +21,7 @@ type Importer struct {
 	Literal     bool     // accept an ambiguous value as it is written
 	AllowEmpty  bool
 	DropDeleted bool // a history may be imported without the values of its deleted versions
-	Guard       secretfile.Guard
+	Guard       foreign.Guard
 	Note        output.NoteFunc
 
 	all        Secrets
@@ -29,7 +30,9 @@ type Importer struct {
 	vault      *vault.Source         // that ReadVault has read, or nil
 	mount      vault.Mount           // of the source, if that is Vault
 	faults     []dsv.Fault
-	hidesNames bool // a syntax error could turn a part of a value into a name, so messages show only line numbers
+	empty      []dsv.Fault    // the lines of a file that are left out for having no value
+	lines      map[string]int // of each secret in its file
+	hidesNames bool           // a syntax error could turn a part of a value into a name, so messages show only line numbers
 }
 
 // Result returns the secrets that were read, and the attributes of those that have any.
@@ -84,6 +87,8 @@ func (in *Importer) add(line int, name string, value []byte) {
 	switch _, err := ResolveName(in.Namespace, name); {
 	case err != nil:
 		in.addFault(line, name, "cannot be stored: "+err.Error())
+	case twice && line > 0:
+		in.addFault(line, name, fmt.Sprintf("appears twice: rename or remove it here, or in line %d", in.lines[name]))
 	case twice:
 		in.addFault(line, name, "appears twice")
 	case len(value) > dsv.MaxValue:
@@ -94,6 +99,10 @@ func (in *Importer) add(line int, name string, value []byte) {
 	if in.all == nil {
 		in.all = Secrets{}
 	}
+	if in.lines == nil {
+		in.lines = map[string]int{}
+	}
+	in.lines[name] = line
 	in.all[name] = dsv.SecretOf(append([]byte{}, value...))
 }
 

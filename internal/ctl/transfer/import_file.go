@@ -32,11 +32,16 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	if err := in.Guard.CheckFile(output.InputName(name), text); err != nil {
 		return err
 	}
+	in.Guard = in.Guard.Within(text)
+	defer func() { in.Note.Lines("left out", in.empty) }()
 	if dialect, ok := strings.CutPrefix(in.Format, "env:"); ok {
+		if err := checkEnvSize(name, text); err != nil {
+			return err
+		}
 		return in.readDialect(text, dialect)
 	}
 	format := secretfile.Format(in.Format)
-	if format == "" || format == secretfile.Env {
+	if (format == "" || format == secretfile.Env) && checkEnvSize(name, text) == nil {
 		if lines, found := shellExport(name, text); found {
 			return in.readDialect(lines, "sh")
 		}
@@ -98,12 +103,12 @@ func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	case f.Fault != "":
 		in.addFault(f.Line, name, f.Fault)
 	case f.HasPlaceholder && !in.Guard.Allows(name):
-		in.addFault(f.Line, name, "has a placeholder for a variable, which DSV does not fill in. "+secretfile.AllowAdvice)
+		in.addFault(f.Line, name, "has a placeholder for a variable, which DSV does not fill in. "+foreign.AllowAdvice)
 	case hasExpired && !in.Guard.Allows(name):
 		in.addFault(f.Line, name, "has expired, and would be stored without an expiry: leave it out with --except, or name it with --allow")
 	case isRepeated:
 	case f.Value == "" && leavesOutEmpty && !in.AllowEmpty:
-		in.Note("left out: line %d: %s is empty; --allow-empty stores it", f.Line, in.shownName(name))
+		in.leaveOutEmpty(f.Line, name)
 	case f.Ambiguity != "" && !in.Literal:
 		in.addFault(f.Line, name, f.Ambiguity+"; to store it as written, give --literal")
 	default:
@@ -120,11 +125,27 @@ func (in *Importer) addField(f secretfile.Field, leavesOutEmpty bool) {
 	}
 }
 
+// checkEnvSize refuses a .env file that is too large to be parsed.
+func checkEnvSize(name string, text []byte) error {
+	if len(text) > resolve.MaxFileSize {
+		return dsv.Invalid("", output.InputName(name)+" is larger than 16 MiB, the limit for a .env file: split it")
+	}
+	if excess := dotenv.ParseExcess(text); excess != "" {
+		return dsv.Invalid("", output.InputName(name)+" has more than "+excess+", the limit for a .env file: split it")
+	}
+	return nil
+}
+
+// leaveOutEmpty records a line without a value, for one note about all of them.
+func (in *Importer) leaveOutEmpty(line int, name string) {
+	in.empty = append(in.empty, dsv.Fault{Line: line, Name: in.shownName(name), Detail: "is empty; --allow-empty stores it"})
+}
+
 // readDotenv reads a .env file, and accepts only values that all programs interpret the same way.
 func (in *Importer) readDotenv(name string, text []byte) error {
 	const advice = "note: --format env:python, env:dotenv (Node), env:docker or env:compose reads a .env file as that program does"
-	if len(text) > resolve.MaxFileSize {
-		return dsv.Invalid("", output.InputName(name)+" is larger than 16 MiB, the limit for a .env file: split it")
+	if err := checkEnvSize(name, text); err != nil {
+		return err
 	}
 	file, faults := dotenv.Parse(text)
 	if len(faults) > 0 {
@@ -146,7 +167,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	}
 	if len(faults) > 0 {
 		in.Note(advice)
-		in.faults = in.Guard.ExplainFaults(file, faults)
+		in.faults = file.ExplainForeign(in.Guard, faults)
 		return nil
 	}
 	for _, x := range file.Assignments() {
@@ -164,7 +185,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 		case empty && in.AllowEmpty:
 			in.add(left.Line, left.Name, nil)
 		case empty:
-			in.Note("left out: line %d: %s is empty; --allow-empty stores it", left.Line, left.Name)
+			in.leaveOutEmpty(left.Line, left.Name)
 		default:
 			in.addFault(left.Line, left.Name, left.Detail+", so it is not imported: leave it out with --except")
 		}
@@ -193,7 +214,12 @@ func (in *Importer) readDialect(text []byte, name string) error {
 	variables, faults := dialect.Read(textfile.Decode(text))
 	in.faults = slices.DeleteFunc(faults, func(f dsv.Fault) bool { return f.Name != "" && in.except().match(f.Name) })
 	for _, v := range variables {
-		if !in.except().match(v.Name) && !in.refusesValue(0, v.Name, v.Value.Reveal()) {
+		_, isKnown := in.all[v.Name]
+		switch {
+		case in.except().match(v.Name), in.refusesValue(0, v.Name, v.Value.Reveal()):
+		case v.Value.Len() == 0 && !in.AllowEmpty && !isKnown:
+			in.leaveOutEmpty(0, v.Name)
+		default:
 			in.add(0, v.Name, v.Value.Reveal())
 		}
 	}

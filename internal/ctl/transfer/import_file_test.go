@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/secretfile"
 )
 
 // importFile returns what a file gives without any flag, as NAME=value or "refused", and all that is said about it.
@@ -19,7 +18,7 @@ func importFile(name, text string) (got, said string) { return importAs("", name
 // importAs is importFile with a value of --format.
 func importAs(format, name, text string) (got, said string) {
 	var notes strings.Builder
-	in := Importer{Namespace: "a", Format: format, Guard: secretfile.Guard{Note: notesTo(&notes)}, Note: notesTo(&notes)}
+	in := Importer{Namespace: "a", Format: format, Note: notesTo(&notes)}
 	err := in.ReadFile(name, []byte(text))
 	if err == nil {
 		_, _, err = in.Result(name)
@@ -102,9 +101,9 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{".env", "A=`x\nB=y`", "refused", "several lines in backticks"},
 		{"a.properties", `a=C:\dir`, "a=C:dir", "which Java drops"},
 		{"a.csv", "url,password,name,grouping\nu,a&amp;b,n,", "refused", "LastPass"},
-		{"a.csv", "url,password,name,grouping\nu,a&b,n,", "n=a&b", ""},
+		{"a.csv", "url,password,name,grouping\nu,a&b,n,", "n=a&b n.url=u", ""},
 		{"a.csv", "Account,Login Name,Password\nn,u," + `a\\b`, "refused", "KeePass"},
-		{"a.csv", "Account,Login Name,Password\nn,u,b", "n=b", ""},
+		{"a.csv", "Account,Login Name,Password\nn,u,b", "n=b n.username=u", ""},
 		{"a.csv", "name,value\nn," + `a\\b&amp;`, `n=a\\b&amp;`, ""},
 		{"my.cnf", "[client]\npassword=a#b", "client:password=a", "ends before its #"},
 
@@ -123,6 +122,8 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"a.properties", "password=${DB_PASSWORD}\n", "refused", "has a placeholder"},
 		{"a.yaml", "old: !dsv/secret [x, {expires: 2020-01-01T00:00:00Z}]\n", "refused", "has expired"},
 		{"a.env", "HOST=db\nURL=postgres://${HOST}/app\n", "refused", "is built from other variables"},
+		{"a.env", "A='" + strings.Repeat("$", 500_001) + "'", "refused", "500,000 of the characters"},
+		{"a.properties", strings.Repeat("a=b\n", 250_001), "refused", "250,000 lines"},
 		{"a.csv", "name,value\n" + strings.Repeat("a,\n", 2*maxFaults), "refused", "after 1000 faults"},
 	} {
 		if got, said := importFile(c.name, c.text); got != c.want || !strings.Contains(said, c.says) {

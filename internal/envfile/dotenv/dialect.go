@@ -93,7 +93,7 @@ var (
 		{name: "powershell", write: powershellLayout.write, utf8: true},
 		{name: "json", write: jsonLayout.write, utf8: true},
 		{name: "yaml", write: yamlLayout.write, utf8: true},
-		{name: "k8s", write: k8sLayout.write, names: noBrackets},
+		{name: "k8s", write: writeOpaqueSecret, names: noBrackets},
 		{name: "github", write: writeGitHub, names: githubName, utf8: true},
 	}
 )

@@ -31,7 +31,6 @@ func (to Dialect) document(f *File) ([]byte, []dsv.Fault) {
 }
 
 // mapping is the layout of a document of names and strings, with one line for each assignment.
-// NAME in it stands for the name of a Kubernetes Secret.
 type mapping struct {
 	head, indent, comma, tail string
 	empty                     string // the whole document if there is no assignment
@@ -39,19 +38,16 @@ type mapping struct {
 	base64                    bool   // the values are encoded in base64
 }
 
-const k8sHead = "apiVersion: v1\nkind: Secret\nmetadata:\n  name: NAME\ntype: Opaque\n"
-
 var (
 	jsonLayout = &mapping{head: "{\n", indent: "  ", comma: ",", tail: "}\n", empty: "{\n}\n"}
 	yamlLayout = &mapping{empty: "{}\n", yaml: true} // strings are those of JSON, which YAML 1.1 and 1.2 read alike
-	k8sLayout  = &mapping{head: k8sHead + "data:\n", indent: "  ", empty: k8sHead + "data: {}\n", yaml: true, base64: true}
 )
 
-func (l *mapping) write(name string, all []entry) []byte {
+func (l *mapping) write(_ string, all []entry) []byte {
 	if len(all) == 0 {
-		return []byte(strings.ReplaceAll(l.empty, "NAME", name))
+		return []byte(l.empty)
 	}
-	out := []byte(strings.ReplaceAll(l.head, "NAME", name))
+	out := []byte(l.head)
 	for i, e := range all {
 		out = append(out, l.indent...)
 		if l.yaml && yamlString(e.name) {

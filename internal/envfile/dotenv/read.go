@@ -182,7 +182,6 @@ type jsGrammar struct {
 }
 
 var nextDollar = regexp.MustCompile(`\\?\$`)
-var dotenvxLookup = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
 
 // jsLine is the regular expression that dotenv 18 itself uses.
 var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
 // Render fills in the values of all references and writes the file for a dialect, see the package comment.
@@ -106,7 +107,7 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 	defer clear(want.value)
 	if text := d.rejectReason(it.name, want.value); text != "" {
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
-	} else if d == dotenvx && len(it.refs) > 0 && dotenvxLookup.Match(want.value) {
+	} else if d == dotenvx && len(it.refs) > 0 && foreign.IsResolvedByDotenvx(want.value) {
 		return edit{}, new(cannotWrite(it.line, it.name, d, "it would decrypt this value, or look it up elsewhere"))
 	} else if d == smart && refStart.Match(want.value) { // Otherwise whoever writes one secret could make the file refer to others.
 		return edit{}, new(cannotWrite(it.line, it.name, d, "DSV would read this value back as a reference, like secret(). "+

@@ -6,8 +6,8 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-// Encryption is a format in which another tool keeps secrets.
-type Encryption struct {
+// encryption is a format in which another tool keeps secrets.
+type encryption struct {
 	tool    string
 	decrypt string // how to get the plaintext
 
@@ -29,14 +29,23 @@ const b64 = `[A-Za-z0-9+/]`
 
 // sops encrypts a checksum into every file, so its pattern also finds files with few or no encrypted values.
 // What it prints as .env has escapes of its own, so the advice is JSON.
-var sops = &Encryption{
+var sops = &encryption{
 	tool: "sops", decrypt: "sops -d --output-type json FILE | dsvctl secret import -",
 	mark: "ENC[", value: lazy.Regexp(`ENC\[\s*AES256_GCM\W+data\s*:`),
 }
 
-var encryptions = []*Encryption{
+// dotenvxPrefix is followed by the version of the format, which is 3 or later.
+const dotenvxPrefix = "DOTENV-CIPHERTEXT-"
+
+var dotenvx = &encryption{
+	tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE",
+	mark: dotenvxPrefix, value: valuePattern(dotenvxPrefix + `\d`),
+}
+
+var encryptions = []*encryption{
 	sops,
-	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE", mark: "encrypted:", value: valuePattern(`encrypted:` + b64 + `{40}`)},
+	dotenvx,
+	{tool: dotenvx.tool, decrypt: dotenvx.decrypt, mark: "encrypted:", value: valuePattern(`encrypted:` + b64 + `{40}`)},
 	{tool: "dotenv-vault", decrypt: "dotenv-vault decrypt KEY", name: lazy.Regexp(`^DOTENV_VAULT_\w+$`), value: lazy.Regexp(`^` + b64 + `{38}`)},
 	{tool: "Ansible Vault", decrypt: "ansible-vault decrypt FILE", mark: "$ANSIBLE_VAULT;", value: lazy.Regexp(`\$ANSIBLE_VAULT;\d\.\d;`)},
 	{tool: "eyaml", decrypt: "eyaml decrypt -e FILE", mark: "ENC[", value: lazy.Regexp(`ENC\[(?:PKCS7|GPG|KMS|GKMS|VAULT),\s*` + b64)},
@@ -76,7 +85,7 @@ var encryptions = []*Encryption{
 }
 
 // binaryPGP has no magic number, so it is assumed only for a file that should have been text.
-var binaryPGP = &Encryption{tool: "PGP", decrypt: "gpg -d FILE"}
+var binaryPGP = &encryption{tool: "PGP", decrypt: "gpg -d FILE"}
 
 // pgpSessionKeyTags are the first bytes of the packets with which an encrypted message begins (RFC 9580, 4.2).
 var pgpSessionKeyTags = []byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}

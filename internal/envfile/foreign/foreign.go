@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
-// EncryptionOf returns the format of the ciphertext in a value or a file, or nil if there is none. name is that of
+// encryptionOf returns the format of the ciphertext in a value or a file, or nil if there is none. name is that of
 // the secret, or "". Comments do not count.
-func EncryptionOf(name string, b []byte) *Encryption {
+func encryptionOf(name string, b []byte) *encryption {
 	b = textfile.Decode(b)
 	for _, e := range encryptions {
 		if e.isFile(b) || e.hasValueIn(name, b) {
@@ -23,11 +23,11 @@ func EncryptionOf(name string, b []byte) *Encryption {
 	return nil
 }
 
-func (e *Encryption) isFile(text []byte) bool {
+func (e *encryption) isFile(text []byte) bool {
 	return e.file != nil && bytes.Contains(text, []byte(e.mark)) && e.file().Match(text)
 }
 
-func (e *Encryption) hasValueIn(name string, text []byte) bool {
+func (e *encryption) hasValueIn(name string, text []byte) bool {
 	mark := []byte(e.mark)
 	if e.value == nil || !bytes.Contains(text, mark) || e.name != nil && !e.name().MatchString(name) {
 		return false
@@ -41,28 +41,8 @@ func (e *Encryption) hasValueIn(name string, text []byte) bool {
 	return false
 }
 
-// CheckFile refuses a file of names and values that is encrypted as a whole. A sops file counts as such, whichever
-// values are chosen: its metadata would be taken for secrets, and a change in place would break its checksum.
-func CheckFile(name string, text []byte) error {
-	if sops.hasValueIn("", textfile.Decode(text)) {
-		return sops.refusal(name)
-	}
-	return CheckWhole(name, text)
-}
-
-// CheckWhole is CheckFile for a user who wants the values of a sops file as they are.
-func CheckWhole(name string, text []byte) error {
-	text = textfile.Decode(text)
-	for _, e := range encryptions {
-		if e.isFile(text) || e.beginsAsValue(text) {
-			return e.refusal(name)
-		}
-	}
-	return nil
-}
-
 // beginsAsValue reports whether a file has ciphertext where its first name should be.
-func (e *Encryption) beginsAsValue(text []byte) bool {
+func (e *encryption) beginsAsValue(text []byte) bool {
 	const maxHead = 1024
 	head := bytes.TrimSpace(text[:min(len(text), maxHead)])
 	if e.value == nil || e.name != nil || !bytes.Contains(head, []byte(e.mark)) {
@@ -75,7 +55,7 @@ func (e *Encryption) beginsAsValue(text []byte) bool {
 // ExplainUnreadable returns the error for a file of names and values that could not be parsed:
 // that it is encrypted, if it is, and else parseErr.
 func ExplainUnreadable(name string, text []byte, parseErr error) error {
-	if e := EncryptionOf("", text); e != nil {
+	if e := encryptionOf("", text); e != nil {
 		return e.refusal(name)
 	}
 	if !utf8.Valid(text) && slices.Contains(pgpSessionKeyTags, text[0]) {
@@ -84,11 +64,11 @@ func ExplainUnreadable(name string, text []byte, parseErr error) error {
 	return parseErr
 }
 
-func (e *Encryption) refusal(name string) error {
+func (e *encryption) refusal(name string) error {
 	return dsv.Invalid("", name+" is encrypted by "+e.tool+", so nothing was stored. Decrypt it first: "+e.decrypt)
 }
 
-// Describe says of a value that it has this encryption, and what to do.
-func (e *Encryption) Describe() string {
+// describe says of a value that it has this encryption, and what to do.
+func (e *encryption) describe() string {
 	return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + ")"
 }

@@ -34,6 +34,9 @@ var pointers = []struct {
 	{"1Password", anyOf(
 		`(?:\{\{ *)?op://[^/\n]+/.+`,
 	)},
+	{"Bitwarden", anyOf(
+		`bw://\S.*`,
+	)},
 	{"another vault", anyOf(
 		`(?:secret)?ref\+\w+://\S+`,
 		`keeper://\S+`,
@@ -48,10 +51,19 @@ func anyOf(forms ...string) func() *regexp.Regexp {
 	return lazy.Regexp(`^(?i:` + strings.Join(forms, "|") + `)$`)
 }
 
-// VaultOf returns the vault that a text refers to, or "".
-func VaultOf(text []byte) string {
+// A program that reads another vault itself is given an address there, under a name that says so, like DB_SECRET_ARN.
+var (
+	address     = anyOf(`(?:arn:|projects/|https://)\S+`)
+	addressName = anyOf(`.*(?:[_.:-]|^)ARN`, `.*(?:SECRET|PARAMETER|VAULT)[_.-]?(?:ARN|ID|NAME|PATH|URL|URI|VERSION)`)
+)
+
+// vaultOf returns the vault whose secret a value stands for, or "".
+func vaultOf(name string, value []byte) string {
+	if len(value) > maxPointer || address().Match(value) && addressName().MatchString(name) {
+		return ""
+	}
 	for _, p := range pointers {
-		if len(text) <= maxPointer && p.value().Match(text) {
+		if p.value().Match(value) {
 			return p.vault
 		}
 	}

@@ -44,6 +44,16 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   await inspect(page, "version", false);
 });
 
+test("a pointer into another vault is refused as a value", async (t) => {
+  await put("pointers", { DB: "real" });
+  const page = await signedIn(t, "secret?namespace=pointers&key=DB");
+  await click(page, "Edit");
+  await type(page, "Value", "op://shop/db/password");
+  await click(page, "Save");
+  await see(page.getByRole("dialog"), "is only a reference into 1Password");
+  assert.equal((await get("pointers", "DB")).text, "real");
+});
+
 test("a value is fetched on request, and hides itself", async (t) => {
   await put("billing", { PIN: "for-your-eyes" });
   const page = await signedIn(t, "access");
@@ -101,7 +111,7 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   await see(page, "Line 2: B");
   await type(page, "Content", "DB=op://shop/db/password");
   await click(page, "Preview");
-  await see(page, "DB is only a reference into another vault");
+  await see(page, "Line 1: DB is only a reference into 1Password");
   await type(page, "Content", "SMTP_HOST=mail\nSESSION_KEY='a$b#c'\nAPI_KEY=newer\nUNUSED=\n");
   await click(page, "Preview");
   for (const [key, effect] of Object.entries({ SMTP: "same", SESSION: "new", API: "changed", UNUSED: "left out" }))

@@ -1,9 +1,12 @@
 // Has the program that serves the pages parse a text, so that it means what it means to dsvctl.
 
-/** @import {Name} from "./types.js" */
+/** @import {Name, Operation} from "./types.js" */
 import { hasStatus, request } from "./api.js";
 import { isProtected } from "./session.js";
 import { decodeValue, showName } from "./text.js";
+
+/** How many bytes one request takes. */
+const MAX_BODY = 1 << 20;
 
 /** How many characters of labels one request takes. Even at three bytes each, they fit the server's 1 MiB. */
 const MAX_LABELS = 200_000;
@@ -42,21 +45,30 @@ export async function selectByLabels(text, names, signal) {
 }
 
 /**
- * Returns the values of a .env file by name, and a warning that may be empty.
+ * Returns the values of a .env file by name.
  * @param {string} namespace is where the values are to go @param {string} text @param {AbortSignal} signal
  */
 export async function parseDotenv(namespace, text, signal) {
   if (isProtected(namespace))
     throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
-  /** @type {{variables: {key: string, value?: string}[], pointers: string[]}} */
-  const { variables, pointers } = await request("/ui/parse/dotenv", { body: new Blob([text]), signal });
+  /** @type {{variables: {key: string, value?: string}[]}} */
+  const { variables } = await request("/ui/parse/dotenv", { body: new Blob([text]), signal });
   const values = new Map();
   for (const { key, value = "" } of variables) {
     const decoded = decodeValue(value);
     if (decoded === null) throw new Error(`The value of ${key} is not text. Use dsvctl secret import.`);
     values.set(key, decoded);
   }
-  const what = pointers.length === 1 ? "is only a reference" : "are only references";
-  const warning = `${pointers.join(", ")} ${what} into another vault, which DSV does not follow. If programs need the secret itself, get it from there and store that.`;
-  return { values: /** @type {Map<string, string>} */ (values), warning: pointers.length > 0 ? warning : "" };
+  return /** @type {Map<string, string>} */ (values);
+}
+
+/**
+ * Throws if an operation would store another tool's ciphertext or pointer, unless the secret has that value already.
+ * @param {string} namespace @param {Operation} operation
+ */
+export async function checkValue(namespace, { key, value, seen }) {
+  const isStored = seen && "value" in seen && seen.value === value;
+  if (!value || isStored || isProtected(namespace)) return; // The write refuses a protected namespace.
+  const bytes = Uint8Array.from(atob(value), (byte) => byte.charCodeAt(0));
+  await request("/ui/parse/value", { body: new Blob([`${key}\n`, bytes]).slice(0, MAX_BODY) });
 }

@@ -4,6 +4,7 @@
 import { ownExpiry } from "../lib/effects.js";
 import { mergeFields } from "../lib/fields.js";
 import { input } from "../lib/forms.js";
+import { checkValue } from "../lib/parse.js";
 import { MAX_BATCH, findName, hasChanged, isRecreated, read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { decodeValue, encodeValue, showName, spellKey } from "../lib/text.js";
@@ -99,6 +100,7 @@ export class Change {
     if (this.deletes) return operation;
     const { value, json } = await this.value.read();
     if (!value) throw new Error("The value is empty.");
+    await checkValue(this.namespace, { ...operation, value });
     return { ...operation, value, json: json || undefined, expires: base && ownExpiry(base) };
   }
 

@@ -16,6 +16,7 @@ import {
   timeField,
 } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
+import { checkValue } from "../lib/parse.js";
 import { go, reload } from "../lib/routes.js";
 import { Conflict, hadFields, read, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
@@ -157,6 +158,7 @@ async function liveVersion(path) {
 
 /** Writes a value, and closes the dialog. @param {string} namespace @param {Operation} operation */
 export async function store(namespace, operation) {
+  await checkValue(namespace, operation);
   const [written] = await write(namespace, [operation]);
   const { version, unchanged } = written;
   toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.${dates(written)}`);

@@ -36,9 +36,9 @@ export function importPage({ query, signal }) {
     const namespace = spellNamespace(target.value);
     // The list comes first, since it fails if the namespace has been protected since the sign-in.
     const live = await liveSecrets(namespace, signal);
-    const { values, warning } = await parseDotenv(namespace, file.value, signal);
+    const values = await parseDotenv(namespace, file.value, signal);
     const steps = await plan(namespace, values, live, signal);
-    if (edits === editsBefore) fill(result, warning && div("notice warn", warning), confirmation(namespace, steps));
+    if (edits === editsBefore) fill(result, confirmation(namespace, steps));
   }
 
   const source = form(

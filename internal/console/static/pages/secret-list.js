@@ -142,11 +142,10 @@ export function secretList(namespace, source, ifEmpty, signal) {
     if (!target || !text.includes("=")) return;
     event.preventDefault();
     try {
-      const { values, warning } = await parseDotenv(namespace, text, signal);
+      const values = await parseDotenv(namespace, text, signal);
       for (const [key, value] of values) draft.add(Change.filled(namespace, key, value));
       if (!target.touched) draft.delete(target);
       show();
-      if (warning) toast(warning, "bad");
     } catch (error) {
       toast(messageOf(error), "bad");
     }
