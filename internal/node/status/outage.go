@@ -18,7 +18,8 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.LoginRefused: {"Kafka refuses this node's login",
 		"Check the node's user and password for Kafka."},
 	commitlog.NoLeader: {"a partition has no leader",
-		"Start the brokers that are down. If one cannot come back, run dsvctl log elect --dir DIR."},
+		"Start the brokers that are down. Those of dsv-kafka elect a leader within about a minute. " +
+			"If they do not, run dsvctl log elect on a broker's machine."},
 	commitlog.TakesNoRecords: {"the brokers answer, but acknowledge no records",
 		"Check that enough brokers are in sync, and that their disks have room."},
 	commitlog.BrokerUnresponsive: {"Kafka does not answer at ",
@@ -64,7 +65,7 @@ func brokerDown(b commitlog.BrokerContact, nodes string, inSync bool) *health.Fi
 		return health.BrokerDown.Newf("broker %d is out of reach: %s%s", b.ID, seen.text, b.Addr).WithNext(seen.next)
 	case inSync:
 		return health.BrokerDown.Newf("%s does not answer %s, although Kafka counts it as running", name, nodes).
-			WithNext("Open the broker's port in the firewall of that machine. If writes keep failing, stop that broker and no other.")
+			WithNext("Open the broker's port in the firewall of that machine. Do not stop another broker meanwhile.")
 	}
 	return health.BrokerDown.Newf("%s does not answer %s", name, nodes)
 }
