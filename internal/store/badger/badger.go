@@ -28,15 +28,19 @@ type Store struct {
 	opt       Options
 	key       []byte // Badger reads the encryption key until it is closed.
 	space     spaceGuard
+	churn     churn
 	snapshots snapshots
 	cache     *rowcache.Cache
 	feed      store.Feed
 	writer    chan struct{} // holds an element while a writable transaction is open
 
-	open    sync.RWMutex    // read-locked by each operation of a transaction
-	ctx     context.Context // cancelled by Close, while it holds open
-	cancel  context.CancelFunc
-	ballast sync.WaitGroup
+	open     sync.RWMutex    // read-locked by each operation of a transaction
+	ctx      context.Context // cancelled by Close, while it holds open
+	cancel   context.CancelFunc
+	ballast  sync.WaitGroup
+	reclaims sync.WaitGroup
+
+	keepsBallast atomic.Bool // keepBallast runs
 
 	wal         *wal
 	syncMu      sync.Mutex // guards syncing, waiting and durable
@@ -156,7 +160,13 @@ func openLocked(opt Options) (s *Store, err error) {
 	if full {
 		s.space.credit = startCredit
 	}
-	s.ballast.Go(s.keepBallast)
+	s.startBallast()
+	if existed {
+		s.churn.deleted.Store(minDeleted) // The last run may have ended before its reclaim.
+	}
+	if engine, patched := any(db).(reclaimer); patched {
+		s.reclaims.Go(func() { s.reclaimLoop(engine) })
+	}
 	return s, nil
 }
 
@@ -244,6 +254,7 @@ func (s *Store) Close() error {
 	}
 	s.feed.End(store.ErrClosed)
 	s.ballast.Wait()
+	s.reclaims.Wait()
 
 	err := s.sync(s.snapshots.last())
 	errClosed := store.ErrClosed

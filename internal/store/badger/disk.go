@@ -26,7 +26,8 @@ type spaceGuard struct {
 	mu       sync.Mutex
 	measured time.Time // when free was measured
 	free     int64
-	credit   int64 // what is left of startCredit
+	credit   int64 // what is left of startCredit, and of what Store.Reserve has added
+	refused  int64 // the size of the last write that the credit did not cover
 }
 
 // startCredit is how many bytes ReadWriteReserve may write below its floor in a store that was opened on a full disk.
@@ -53,6 +54,9 @@ func (f *spaceGuard) check(size, low int64) (err error) {
 			return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
 		}
 		f.measured = time.Now()
+		if f.free >= f.opt.FreeFloor/2 { // The space behind the credit may be used up from now on.
+			f.credit = 0
+		}
 	}
 
 	if f.free-size >= low {
@@ -61,7 +65,11 @@ func (f *spaceGuard) check(size, low int64) (err error) {
 	mayUseReserve := low < f.opt.FreeFloor
 	if mayUseReserve && size <= f.credit {
 		f.credit -= size
+		f.refused = 0
 		return nil
+	}
+	if mayUseReserve {
+		f.refused = size
 	}
 	if low > 0 {
 		return fmt.Errorf("%w: %d bytes free, floor %d", store.ErrDiskFull, f.free, low)
@@ -115,6 +123,16 @@ const (
 	ballastName          = "BALLAST"
 	ballastRetryInterval = 10 * time.Second
 )
+
+// startBallast runs keepBallast in the background, unless it runs already.
+func (s *Store) startBallast() {
+	if s.keepsBallast.CompareAndSwap(false, true) {
+		s.ballast.Go(func() {
+			defer s.keepsBallast.Store(false)
+			s.keepBallast()
+		})
+	}
+}
 
 // keepBallast writes the ballast as soon as there is room for it. It returns once the ballast exists
 // or the store is closed.

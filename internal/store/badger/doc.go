@@ -33,7 +33,7 @@
 // and ErrCorrupt.
 //
 // Badger writes through memory maps, so a full disk would kill the process. Options.FreeFloor
-// refuses writes before that.
+// refuses writes before that. The store frees the space of deleted rows by itself: see reclaim.go.
 //
 // # The patch
 //

@@ -1,10 +1,21 @@
 package badger
 
-import badgerdb "github.com/dgraph-io/badger/v4"
+import (
+	"context"
+
+	badgerdb "github.com/dgraph-io/badger/v4"
+)
 
 // badBlockCounter is a method that third_party/badger.patch adds to Badger.
 type badBlockCounter interface {
 	BadBlocks() uint64
+}
+
+// reclaimer has the methods of the patch that free the space of deleted rows on demand.
+type reclaimer interface {
+	RotateMemtable() error
+	Flushing() bool
+	MergeDown(ctx context.Context, step int64) error
 }
 
 // Patched reports whether this program was built with third_party/badger.patch, as the Makefile builds it.

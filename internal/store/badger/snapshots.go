@@ -48,9 +48,21 @@ func (s *snapshots) publish(at uint64, db *badgerdb.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest = at
-	if at%discardEvery != 0 {
-		return
+	if at%discardEvery == 0 {
+		s.discardOldLocked(db)
 	}
-	oldest := slices.Min(slices.AppendSeq([]uint64{at}, maps.Keys(s.open)))
+}
+
+// discardOld lets compactions discard the versions that no transaction can see. It returns the oldest commit that one
+// can see.
+func (s *snapshots) discardOld(db *badgerdb.DB) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.discardOldLocked(db)
+}
+
+func (s *snapshots) discardOldLocked(db *badgerdb.DB) uint64 {
+	oldest := slices.Min(slices.AppendSeq([]uint64{s.newest}, maps.Keys(s.open)))
 	db.SetDiscardTs(oldest)
+	return oldest
 }

@@ -22,6 +22,11 @@ func fdatasync(f *os.File) error {
 	return os.NewSyscallError("fdatasync", err)
 }
 
+// fallocate gives a file the blocks for its first bytes.
+func fallocate(f *os.File, bytes int64) error {
+	return os.NewSyscallError("fallocate", syscall.Fallocate(int(f.Fd()), 0, 0, bytes))
+}
+
 // pin returns a path that leads to the same directory until unpin is called, even if the directory is moved or a disk
 // is mounted over it. Badger creates and deletes files by path, and would otherwise damage the store on that disk.
 // Without /proc, pin returns dir itself.

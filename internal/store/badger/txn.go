@@ -32,6 +32,7 @@ type txn struct {
 	writes map[string][]byte // a nil value marks a deleted key
 	puts   bool              // whether any write is not a deletion
 	size   int64             // bytes of keys and values written
+	freed  int64             // bytes of keys and values deleted
 }
 
 // enter begins one operation. Until leave is called, the store stays open and the transaction does not
@@ -178,13 +179,14 @@ func (t *txn) Delete(key []byte) (int, error) {
 		return 0, err
 	}
 	defer t.leave()
-	_, err := t.get(key)
+	old, err := t.get(key)
 	if errors.Is(err, store.ErrNotFound) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
+	t.freed += int64(len(key) + len(old))
 	return 1, t.write(bytes.Clone(key), nil)
 }
 
@@ -296,6 +298,8 @@ func (t *txn) commit() (uint64, error) {
 	if err != nil {
 		return 0, t.s.fail(err)
 	}
+	t.s.churn.written.Add(t.size)
+	t.s.churn.deleted.Add(t.freed)
 	t.s.cache.Commit(t.writes, at)
 	t.s.snapshots.publish(at, t.s.db)
 	hook.StoreCommitted()
