@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,7 +92,8 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		if err != nil {
 			return nil, fmt.Errorf("commitlog: data directory %s: %w", cfg.DataDir, err)
 		}
-		opts = append(opts, kfake.DataDir(cfg.DataDir), kfake.SyncWrites())
+		segments := kfake.BrokerConfigs(map[string]string{"log.segment.bytes": strconv.Itoa(embeddedSegmentBytes)})
+		opts = append(opts, kfake.DataDir(cfg.DataDir), kfake.SyncWrites(), segments)
 	}
 	cluster, err := cfg.NewCluster(opts...)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strconv"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/dial"
@@ -29,6 +30,7 @@ type Config struct {
 	Generation  int                           // of the topics: 0 is the first
 	ClusterID   string                        // bound into every record
 	Partitions  int                           // of the log topic
+	Keep        time.Duration                 // how long records stay, to which Init fits the segments; 0 leaves them
 	Key         dsv.Secret                    // cluster log key, 32 bytes
 	Incarnation dsv.Incarnation               // of this process
 	Logger      *slog.Logger                  // nil is silent

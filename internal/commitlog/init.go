@@ -19,7 +19,7 @@ import (
 
 // Init creates the two topics of a cluster if they are missing, and corrects the settings of those that exist. It never
 // changes the number of partitions or the replication factor. It is idempotent, and retries until ctx ends. Of cfg it
-// uses only Brokers, TLS, Dial, Login, Managed, Cluster, Generation, Partitions and Logger.
+// uses only Brokers, TLS, Dial, Login, Managed, Cluster, Generation, Partitions, Keep and Logger.
 //
 // With three brokers or more, a topic gets replication 3, min.insync.replicas 2 and no unclean elections. With one
 // broker it gets replication 1. Init refuses two brokers, or one where cfg names more, because they cannot hold a log
@@ -61,17 +61,22 @@ func Init(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	return correctTopics(ctx, cl, cfg, st)
+	if err := correctTopics(ctx, cl, cfg, st); err != nil {
+		return err
+	}
+	fitSegments(ctx, adm, cfg, st)
+	return nil
 }
 
 // CorrectTopics corrects the settings of the two topics as Init does, and returns those that were wrong. It creates
 // no topic: a missing one is a *SettingsError.
 func (a *Admin) CorrectTopics(ctx context.Context) ([]Setting, error) {
 	st, err := inspectUntil(ctx, a.client, a.cfg, func(*topicState) bool { return true })
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(st.missing) > 0 || len(st.unmet) == 0:
+	}
+	fitSegments(ctx, kadm.NewClient(a.client), a.cfg, st)
+	if len(st.missing) > 0 || len(st.unmet) == 0 {
 		return nil, st.err()
 	}
 	return st.wrong, correctTopics(ctx, a.client, a.cfg, st)

@@ -33,10 +33,11 @@ type topicState struct {
 	missing []string
 	leaders map[dsv.Partition]int32 // as the metadata reports them
 
-	replicas  []ReplicaSet
-	reliances []Reliance
-	requests  knownRequests // only inspectUntil sets it
-	embedded  bool          // the broker is a Broker
+	replicas   []ReplicaSet
+	reliances  []Reliance
+	requests   knownRequests // only inspectUntil sets it
+	segmentAge string        // segment.ms of the log topic
+	embedded   bool          // the broker is a Broker
 }
 
 // inspect queries the brokers about both topics, and checks the response. It returns an error only if the query fails,
@@ -88,6 +89,9 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 			return nil, fmt.Errorf("settings of topic %s: %w", name, err)
 		}
 		st.checkSettings(cfg, name, rc.Configs, len(st.brokers) > 1 || replication(details[name]) > 1)
+		if name == cfg.logTopic() {
+			st.segmentAge = segmentAgeIn(rc.Configs)
+		}
 		st.addReplicas(cfg, details[name], rc.Configs)
 	}
 	return st, nil

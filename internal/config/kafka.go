@@ -73,6 +73,7 @@ func (c *Config) LogClient(own *identity.Identity) (client commitlog.Config, ext
 		Cluster:    k.TopicPrefix + c.Cluster.Name,
 		ClusterID:  c.Cluster.ID,
 		Partitions: c.Log.Partitions,
+		Keep:       c.Log.Keep,
 		Login:      k.login(),
 		Managed:    k.ManagedSettings,
 	}
