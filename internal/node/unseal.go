@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/protocol/health"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/store/state"
 )
 
@@ -165,10 +166,13 @@ func (n *Node) openReplica(ctx context.Context, o *openedParts) error {
 		ReloadMin:      n.cfg.Cache.ReloadMin,
 		ReloadMax:      n.cfg.Cache.ReloadMax,
 		Logger:         n.logger,
-		HasRoom:        n.dir.hasRoom,
+		Space:          n.dir.space,
 		DiskStalled:    o.store.Stalled,
 		FilledPeers:    n.filledMembers,
 		OnConfig:       n.members.setConfig,
+	}
+	if local, ok := o.store.(*badger.Store); ok {
+		cfg.ReserveSpace = local.Reserve
 	}
 	read := func() (err error) {
 		o.rep, err = replica.New(cfg)

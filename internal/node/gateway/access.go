@@ -214,6 +214,14 @@ func (s *Session) mayNameUnreadable(path dsv.Path) bool {
 	return s.Can(OnSecret(auth.List, path))
 }
 
+// mayNameNamespace is mayNameUnreadable for a namespace that is written to.
+func (s *Session) mayNameNamespace(ns dsv.Namespace) bool {
+	if s.Protected.Covers(ns.String()) {
+		return s.Can(AnyOnNamespace(auth.Audit, ns))
+	}
+	return s.Can(AnyOnNamespace(auth.List, ns))
+}
+
 // authorizeBearer refuses a caller whose token must never be sent to a gateway.
 func authorizeBearer(caller *auth.Caller) error { return caller.AllowViaGateway() }
 

@@ -74,5 +74,6 @@ func (c *Cluster) Status(ctx context.Context, s *Session) (dsv.Status, error) {
 		status.NameUnreadable(&st, c.repair.UnreadableVersions(), s.mayNameUnreadable)
 	}
 	c.status.NameExpiringTokens(&st) // The list of tokens needs the same right as the status.
+	c.status.NameHeavyWriters(&st, s.mayNameNamespace)
 	return st, err
 }

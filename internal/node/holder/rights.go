@@ -9,11 +9,13 @@ import (
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
-// AuthorizePrepare returns an error unless the proof identifies a caller who may make all operations of a PREPARE.
-func (h *Holder) AuthorizePrepare(ctx context.Context, q *meta.Prepare, proof *wire.Proof) error {
+// AuthorizePrepare returns an error unless the proof identifies a caller who may make all operations of a PREPARE. It
+// sets the request's Account to that of the caller.
+func (h *Holder) AuthorizePrepare(ctx context.Context, q *replica.PrepareRequest, proof *wire.Proof) error {
 	if !callerMatchesProof(q.Msg, proof) {
 		return dsv.Invalid("caller", "is not who has signed")
 	}
@@ -25,7 +27,8 @@ func (h *Holder) AuthorizePrepare(ctx context.Context, q *meta.Prepare, proof *w
 	if err != nil {
 		return err
 	}
-	return AllowPrepare(caller, q)
+	q.Account = caller.Account
+	return AllowPrepare(caller, q.Prepare)
 }
 
 // callerMatchesProof reports whether a PREPARE has the id and the name of the caller whom a proof claims to identify.

@@ -123,8 +123,9 @@ func (p *Peers) readGroup(
 			return nil, errMessage
 		}
 		prepare, err := local.Partitions.DecodePrepare(m.Prepare)
-		if err == nil && prepare.Groupable(format.Newest) && local.Holder.AuthorizePrepare(sleep.Canceled, prepare, m.Proof) == nil {
-			requests[i] = replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
+		q := replica.PrepareRequest{Prepare: prepare, From: from, Shards: m.Shards}
+		if err == nil && prepare.Groupable(format.Newest) && local.Holder.AuthorizePrepare(sleep.Canceled, &q, m.Proof) == nil {
+			requests[i] = q
 		}
 	}
 	return requests, nil

@@ -91,7 +91,7 @@ func (p *Peers) servePrepare(ctx context.Context, local *Local, from dsv.NodeID,
 	if err != nil {
 		return nil, err
 	}
-	if err := local.Holder.AuthorizePrepare(ctx, q.Prepare, m.Proof); err != nil {
+	if err := local.Holder.AuthorizePrepare(ctx, &q, m.Proof); err != nil {
 		return nil, err
 	}
 	ack, err := local.Holder.Prepare(ctx, q)

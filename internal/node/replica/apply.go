@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -142,7 +143,11 @@ func (a *applier) applySplitting(ctx context.Context, records []entry) error {
 // applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has expired
 // because the process was paused. It never gets past a record that only a later release understands.
 func (a *applier) applyWithRetry(ctx context.Context, records []entry) error {
+	hasSetting := slices.ContainsFunc(records, func(rec entry) bool { return rec.body.GetSetting() != nil })
 	for tries := 0; ; tries++ {
+		if hasSetting {
+			a.db.makeRoomToRevoke()
+		}
 		err := a.applyLatched(ctx, records)
 		blocksAlone := errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
 		retry := errors.Is(err, store.ErrDiskFull) || len(records) <= 1 && blocksAlone

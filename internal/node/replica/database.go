@@ -14,6 +14,7 @@ type Database struct {
 	store           store.Store
 	partitions      int         // without the control topic
 	onFailure       func(error) // is called when the disk has failed
+	reserveSpace    func()      // Config.ReserveSpace; may be nil
 	rotationRecords rotationRecordIndex
 }
 
@@ -54,6 +55,14 @@ func (db *Database) delete(ctx context.Context, key []byte) error {
 		_, err := tx.Delete(key)
 		return err
 	})
+}
+
+// makeRoomToRevoke lets the next small transactions succeed however full the disk is, as far as the store can. A node
+// that could not store a revocation would have to refuse all callers.
+func (db *Database) makeRoomToRevoke() {
+	if db.reserveSpace != nil {
+		db.reserveSpace()
+	}
 }
 
 // sync returns when all that is committed is on the disk.

@@ -106,6 +106,9 @@ func dropStagedShards(tx store.Txn, t dsv.TxID, st *state.Staged, out *shardChan
 			sets = append(sets, dsv.ShareSet{Tx: t, Op: uint16(i)})
 		}
 	}
+	if len(sets) > 0 {
+		out.noteRemoved(st.Namespace, int(st.Bytes))
+	}
 	return dropShards(tx, out, sets...)
 }
 
@@ -172,7 +175,7 @@ func expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
 func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *int, out *shardChanges) error {
 	o := d.Ops[i]
 	for _, set := range o.DestroyedSets {
-		if err := dropDestroyed(tx, set, out); err != nil {
+		if err := dropDestroyed(tx, o.Path.NS, set, out); err != nil {
 			return err
 		}
 	}
@@ -243,7 +246,12 @@ func dropTrimmedAmong(tx store.Txn, p dsv.Partition, path dsv.Path, named []uint
 }
 
 // dropDestroyed removes the shard of a destroyed version, or the note that it is missing.
-func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
+func dropDestroyed(tx store.Txn, ns dsv.Namespace, set dsv.ShareSet, out *shardChanges) error {
+	row, err := store.Value(tx, state.ShardKey(set))
+	if err != nil {
+		return err
+	}
+	out.noteRemoved(ns.String(), len(row))
 	if err := dropShards(tx, out, set); err != nil {
 		return err
 	}
@@ -274,7 +282,7 @@ func (s *Shards) clearBatch(tx store.Txn, versions state.DestroyedRange, budget 
 			case mayBeKept:
 				err = dropMaybeKept(tx, ref, out)
 			default:
-				err = dropDestroyed(tx, ref.Set, out)
+				err = dropDestroyed(tx, ref.Path.NS, ref.Set, out)
 			}
 		}
 		return err

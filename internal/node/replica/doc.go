@@ -53,6 +53,7 @@
 //	evictor        removes the trimmed shards that backups need no longer
 //	upkeep         removes what has expired, and finishes membership changes
 //
+// room.go decides whose writes a disk takes while it fills up, by the counts of writers.go.
 // findings.go lists the detectors behind Replica.Health.
 //
 // # Applying the log

@@ -151,5 +151,5 @@ func evict(tx store.Txn, k state.KeptShard, out *shardChanges) error {
 	if err != nil || secret.GetDestroyedTo() < k.Version {
 		return err
 	}
-	return dropShards(tx, out, k.Set)
+	return dropDestroyed(tx, k.Path.NS, k.Set, out)
 }

@@ -28,9 +28,7 @@ func (r *Replica) registerDetectors(cfg Config) {
 		r.registerIf(health.DiskHangs, cfg.DiskStalled, errDiskHangs(cfg.Node))
 		r.registerIf(health.DiskHangsAlone, hangsAlone, errDiskHangs(cfg.Node))
 	}
-	if cfg.HasRoom != nil {
-		r.registerIf(health.DiskLow, func() bool { return !cfg.HasRoom() }, errDiskFull(cfg.Node))
-	}
+	r.registerIf(health.DiskLow, r.Shards.room.belowFloor, errDiskFull(cfg.Node))
 	h.RegisterPartition(r.Partitions.detectUnresponsive, health.PartitionUnresponsive)
 
 	// The start.

@@ -118,7 +118,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name:  "the disk is below its floor",
 			enter: func(_ *core.Cluster, n *core.Node) { n.FillableDisk().Low.Store(true) },
-			want:  "write0=disk_full write1=disk_full room=disk_full",
+			want:  "room=disk_full",
 		},
 		{
 			name: "the disk is full",

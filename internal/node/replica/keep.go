@@ -95,7 +95,7 @@ func (s *Shards) keep(tx store.Txn, ref state.ShardRef, offset int64, trims *sta
 	if !destroyedBefore {
 		trims.AddGap(state.Gap{From: committed, To: offset})
 	}
-	return dropDestroyed(tx, ref.Set, out)
+	return dropDestroyed(tx, ref.Path.NS, ref.Set, out)
 }
 
 // unkeep removes the note of a kept shard, which then counts as an ordinary one until the caller drops it.
@@ -115,5 +115,5 @@ func dropMaybeKept(tx store.Txn, ref state.ShardRef, out *shardChanges) error {
 	if err != nil {
 		return err
 	}
-	return dropDestroyed(tx, ref.Set, out)
+	return dropDestroyed(tx, ref.Path.NS, ref.Set, out)
 }

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/protocol/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/state"
 )
 
 // Endorse signs the public part of a pass with the key of this store.
@@ -37,9 +39,14 @@ func (ps *Partitions) SettledStores() map[dsv.NodeID]dsv.StoreID {
 	return settled
 }
 
-// PutLocal durably writes rows that belong to this node alone, and are not derived from the log.
+// PutLocal durably writes rows that belong to this node alone, and are not derived from the log. It works below the
+// floor, since such rows revoke and renew logins. The caller must bound their number.
 func (db *Database) PutLocal(ctx context.Context, rows ...store.Row) error {
-	return db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+	revokes := func(row store.Row) bool { return bytes.HasPrefix(row.Key, []byte(state.RevocationRows)) }
+	if slices.ContainsFunc(rows, revokes) {
+		db.makeRoomToRevoke()
+	}
+	return db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		for _, row := range rows {
 			if err := tx.Put(row.Key, row.Value); err != nil {
 				return err

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -63,8 +62,9 @@ type PrepareRequest struct {
 	// EndToEnd means that the request comes from an end-to-end client, on a connection of its own. No message from a
 	// node can set it.
 	EndToEnd bool
-	// Account identifies that client, and is stored as the transaction's gateway instead of From. So the staged bytes
-	// count against its quota, and since no node has such a name, nobody can abort the transaction.
+	// Account is that of the caller, as this node has authenticated it. For an end-to-end client it is stored as the
+	// transaction's gateway instead of From. So the staged bytes count against its quota, and since no node has such a
+	// name, nobody can abort the transaction.
 	Account string
 }
 
@@ -166,12 +166,15 @@ func (s *Stager) stageRows(q *Admitted) (*checkedPrepare, error) {
 		return nil, dsv.Invalid("shards", "must be one for each operation")
 	}
 	staged := &state.Staged{
-		Gateway:     cmp.Or(q.Account, string(q.From)),
+		Gateway:     string(q.From),
 		Prepare:     q.Digest[:],
 		Namespace:   q.NS.String(),
 		Bytes:       uint32(len(ops)) * opBytes,
 		SinceUs:     time.Now().UnixMicro(),
 		MaxVersions: q.Msg.GetInherited().GetMaxVersions(),
+	}
+	if q.EndToEnd {
+		staged.Gateway = q.Account
 	}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {

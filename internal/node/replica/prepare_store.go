@@ -87,8 +87,8 @@ func (s *Stager) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus
 	return status, staged, err
 }
 
-// reserve charges a new transaction to its gateway's quota, and indexes it. Unless it fails, the caller must call
-// writePrepares.
+// reserve charges a new transaction to its gateway's quota and its account's share of the disk, and indexes it. Unless
+// it fails, the caller must call writePrepares.
 func (s *Stager) reserve(q *checkedPrepare) error {
 	if s.partitions.TooEarly(q.Tx) {
 		return ErrTooEarly
@@ -106,13 +106,21 @@ func (s *Stager) reserve(q *checkedPrepare) error {
 	if !s.shards.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxBytes-size) {
 		return ErrStagedFull
 	}
+	if err := s.shards.room.admit(q); err != nil {
+		s.shards.counts.stagedBytes.Release(q.staged.Gateway, size)
+		return err
+	}
 	index.beginWrite(q.Tx, q.staged, paths, time.Now())
 	return nil
 }
 
 // writePrepares durably stores the rows of all requests, or of none.
 func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) error {
-	err := s.db.update(ctx, store.ReadWrite, func(tx store.Txn) error {
+	mode := store.ReadWriteReserve
+	if slices.ContainsFunc(batch, func(q *checkedPrepare) bool { return !q.onlyRemoves() }) {
+		mode = store.ReadWrite
+	}
+	err := s.db.update(ctx, mode, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
 		}

@@ -52,9 +52,12 @@ type Config struct {
 
 	// OnConfig is called with the CONFIG that the store has, and then with each newer one. It must not block.
 	OnConfig func(meta.Config)
-	// HasRoom reports whether the disk has space for new writes, and for the records that arrive until those writes are
-	// decided.
-	HasRoom func() bool
+	// Space returns the free bytes of the disk, or -1, and its floor. Above the floor there is space for new writes, and
+	// for the records that arrive until those writes are decided.
+	Space func() (free, floor int64)
+	// ReserveSpace lets the store write a little more on a disk that is too full to apply the log. It is called for
+	// revocations.
+	ReserveSpace func()
 	// DiskStalled reports whether a write has waited seconds for the disk.
 	DiskStalled func() bool
 	// FilledPeers returns the other members that have their shards, as far as this node has heard. If it is nil, an
@@ -134,6 +137,7 @@ func New(cfg Config) (*Replica, error) {
 		env:       e,
 	}
 	r.Database = &Database{store: cfg.Store, partitions: cfg.Partitions, onFailure: r.Lifecycle.fail}
+	r.Database.reserveSpace = cfg.ReserveSpace
 	r.Partitions = newPartitions(e, cfg.Partitions, r.Lifecycle, r.Health)
 	identity, err := openIdentity(e, cfg, r.Database, r.Partitions)
 	if err != nil {
@@ -177,7 +181,7 @@ func (r *Replica) assemble(cfg Config) {
 	r.Repairs = &Repairs{env: e, db: db, partitions: partitions, shards: r.Shards}
 	r.Origins = &Origins{env: e, db: db, partitions: partitions, identity: r.Identity}
 	r.Recent = &RecentRecords{partitions: partitions}
-	r.Sync = &SyncMonitor{env: e, partitions: partitions, identity: r.Identity, health: r.Health, recent: r.Recent}
+	r.Sync = &SyncMonitor{env: e, db: db, partitions: partitions, identity: r.Identity, health: r.Health, recent: r.Recent}
 	r.puller = newPuller(e, life.tasks, partitions, r.Identity, r.Health)
 	r.Gossip = r.puller.progress
 	r.scrubber = &scrubber{

@@ -93,6 +93,7 @@ func (in *Inspector) Info() *wire.Info {
 		Refusing:        in.health.Has(health.ClosesAuthenticate),
 		Level:           format.Newest,
 		Clock:           time.Now().Unix(),
+		Writers:         in.shards.room.report(),
 		SettingsStopped: in.partitions.control.stopped(),
 	}
 	if f := in.health.Find(health.StallsWrites); f != nil {

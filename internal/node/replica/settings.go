@@ -71,6 +71,12 @@ func (se *Settings) mayVerify() error {
 func (se *Settings) PutSetting(
 	ctx context.Context, s *metapb.Setting, mayAdd func(context.Context) error,
 ) (revision uint64, unknownID bool, err error) {
+	if se.health.Has(health.DiskFull) {
+		// With that room this node catches up, and takes the client's next try.
+		if offset, err := Read(se.db, func(tx store.Txn) (int64, error) { return precheckSetting(tx, s) }); err == nil && offset < 0 {
+			se.db.makeRoomToRevoke()
+		}
+	}
 	if err := se.health.Refusal(health.StopsApplying, health.LeftBehind); err != nil {
 		return 0, false, err
 	}

@@ -37,6 +37,7 @@ type Shards struct {
 	counts counters
 	kept   keptShards
 	due    dueTracker
+	room   *room
 
 	reported chan state.ShardRef // missing shards that reads have found, for noteMissingLoop
 
@@ -62,6 +63,15 @@ type shardChanges struct {
 	due          FirstDue     // of the shards that are noted as missing
 
 	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
+
+	removed map[string]int64 // the bytes of the removed shards, by namespace
+}
+
+func (c *shardChanges) noteRemoved(ns string, bytes int) {
+	if c.removed == nil {
+		c.removed = map[string]int64{}
+	}
+	c.removed[ns] += int64(bytes)
 }
 
 type freedQuota struct {
@@ -80,6 +90,7 @@ func newShards(e *env, cfg Config, db *Database, partitions *Partitions, identit
 		latch:      &latches{last: map[dsv.TxID]chan struct{}{}},
 		roots:      newRootCache(e.clusterID),
 		prepares:   newPrepareCache(),
+		room:       newRoom(db, cfg.Space),
 		reported:   make(chan state.ShardRef, maxReported),
 	}
 	for range partitions.data {
@@ -103,6 +114,9 @@ func (s *Shards) load(tx store.Txn) error {
 	s.counts.missing.Store(int64(missing))
 	if missing > 0 { // They count as due until the first RescanDue.
 		s.due.first.Add(time.Now())
+	}
+	if err := s.room.load(tx); err != nil {
+		return err
 	}
 	if err := s.loadKept(tx); err != nil {
 		return err
@@ -155,6 +169,9 @@ func (s *Shards) publish(out *shardChanges) {
 	s.countMissing(out.missing, out.due)
 	s.counts.staged.Add(out.staged)
 	s.counts.damaged.Add(out.damaged)
+	for ns, bytes := range out.removed {
+		s.room.writers.free(ns, bytes)
+	}
 	for _, f := range out.freed {
 		s.counts.stagedBytes.Release(f.gateway, int64(f.bytes))
 	}

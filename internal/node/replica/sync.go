@@ -19,6 +19,7 @@ import (
 // docs/design/protocol-recovery.md has the rule, and tests/faults/model/forks.pml its model.
 type SyncMonitor struct {
 	*env
+	db         *Database
 	partitions *Partitions
 	identity   *StoreIdentity
 	health     *health.Monitor
@@ -93,6 +94,9 @@ func (s *SyncMonitor) Observe(from map[dsv.NodeID]*wire.Info) {
 		}
 	}
 	s.latest.Store(&next)
+	if next.missedRevision > s.partitions.Tokens().Revision() {
+		s.db.makeRoomToRevoke()
+	}
 }
 
 // statusesOf returns the ith partition status of those members that have reported one.

@@ -50,6 +50,9 @@ func (u *upkeep) gcLoop(ctx context.Context) {
 		if err := u.evictor.evictKept(ctx, time.Now()); err != nil && ctx.Err() == nil {
 			u.env.logger.Warn("shards that were kept for backups could not be removed; this node tries again", "err", err)
 		}
+		if err := u.shards.room.save(ctx); err != nil && ctx.Err() == nil {
+			u.env.logger.Warn("this node could not store who writes the most, so a restart may forget some of it", "err", err)
+		}
 		for _, p := range u.partitions.data {
 			if p.stopped() || u.applier.isBlocked() {
 				continue

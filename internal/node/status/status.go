@@ -144,6 +144,7 @@ func (rp *Reporter) collect(ctx context.Context, e effort) *report {
 	}
 	r.addUndecided()
 	r.addExpiringTokens()
+	r.addHeavyWriters()
 	return r
 }
 

@@ -61,7 +61,7 @@ func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
 	case diskFull(m):
 		found = append(found, health.DiskFillsUp.Newf("the disk of %s is too full for new writes: %d MiB are free, "+
 			"and they need %d MiB", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
-	case 0 <= m.DiskFree && m.DiskFree < 2*m.DiskFloor:
+	case replica.FillsUp(m.DiskFree, m.DiskFloor):
 		found = append(found, health.DiskFillsUp.Newf("the disk of %s is filling up: %d MiB are free, "+
 			"and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
 	}

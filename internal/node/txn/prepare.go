@@ -97,6 +97,7 @@ func (a *attempt) deliver(m prepareReply) {
 // it can outlast the attempt, which wipes the originals.
 func (a *attempt) prepareRequest(to dsv.NodeID, rank int) replica.PrepareRequest {
 	q := replica.PrepareRequest{Prepare: a.prepare, From: a.r.member.Node, Shards: make([][]byte, len(a.shards))}
+	q.Account = a.req.Proof.Reader.Account // Other holders derive it from the proof.
 	for i, shards := range a.shards {
 		switch {
 		case shards == nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/protocol/health"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 // Config configures a Runner. All fields are required.
@@ -153,6 +154,12 @@ func (r *Runner) Admit(req *Request) error {
 	}
 	if err := r.health.CanWrite(p); err != nil {
 		return err
+	}
+	// A node that is short of space might not learn the outcome. Only a removal is worth that risk.
+	if slices.ContainsFunc(req.Ops, func(o request.Op) bool { return !replica.Removes(o.Kind) }) {
+		if err := r.health.Refusal(health.DiskLow); err != nil {
+			return err
+		}
 	}
 	if err := r.partitions.ConfigOf(p).Level.CheckWritable(); err != nil {
 		return err

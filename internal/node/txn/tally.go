@@ -20,6 +20,7 @@ type tally struct {
 	err     error      // the error of one of them, preferably one that is meant for the caller
 	errFrom dsv.NodeID // the holder that returned err
 	full    []string   // the holders whose disk is full
+	heavy   bool       // a holder has refused the write because its caller has written too much
 	locked  bool       // a holder has refused the write because of a lock
 }
 
@@ -60,6 +61,7 @@ func (a *attempt) onReply(m prepareReply) {
 	}
 	t.refused = append(t.refused, m.rank)
 	t.locked = t.locked || dsv.CodeOf(m.err) == dsv.CodeLocked
+	t.heavy = t.heavy || replica.IsOverShare(m.err)
 	if dsv.KindOf(m.err) == dsv.KindDiskFull {
 		t.full = append(t.full, string(holder))
 	}
@@ -117,6 +119,9 @@ func (a *attempt) noQuorumError(blames func(rank int) bool) error {
 	}
 	err := quorumError(len(t.counted), a.writeQuorum, silent, t.err)
 	switch {
+	case dsv.KindOf(err) == dsv.KindDiskFull && t.heavy:
+		dsv.AsError(err).Detail = "this " + replica.ErrOverShare.Error()
+		dsv.AsError(err).Err = nil
 	case dsv.KindOf(err) == dsv.KindDiskFull:
 		dsv.AsError(err).Detail = "nothing took effect: the disk is full, or the store is missing, on " + strings.Join(t.full, ", ")
 	case peer.IsLagging(t.err) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:

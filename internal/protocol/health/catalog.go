@@ -13,8 +13,8 @@ var (
 	StoreGone = define("store-gone", Degraded, "runbooks/disk-damaged", StopsApplying)
 	// DiskFull means that log records cannot be applied for lack of space.
 	DiskFull = define("disk-full", Degraded, "runbooks/disk-full", StopsApplying)
-	// DiskLow means that the free space is below the floor. Log records are still applied.
-	DiskLow = define("disk-low", Degraded, "runbooks/disk-full", ClosesWrite)
+	// DiskLow means that the free space is below the floor. Removals are still taken, and log records applied.
+	DiskLow = define("disk-low", Degraded, "runbooks/disk-full", noEffect)
 	// DiskHangs means that a write has waited seconds for the disk.
 	DiskHangs = define("disk-hangs", Degraded, "runbooks/disk-damaged", StopsApplying)
 	// DiskHangsAlone means that the disk hangs while k other nodes take writes, so it never holds for all nodes.
@@ -226,6 +226,8 @@ var (
 	ShardsDamaged = define("shards-damaged", Degraded, "runbooks/disk-damaged", noEffect)
 	// DiskFillsUp means that a member's free space is below twice its floor.
 	DiskFillsUp = define("disk-fills-up", Degraded, "runbooks/disk-full", noEffect)
+	// HeavyWriters means that some callers have lately written much to the disks that fill up.
+	HeavyWriters = define("heavy-writers", Warning, "runbooks/disk-full", noEffect)
 	// AuditFailing means that a member cannot write its audit log, and so gives readers no shards.
 	AuditFailing = define("audit-failing", Degraded, "operate/audit", noEffect)
 	// ClockSkew means that the clock of a member differs from that of this node.

@@ -65,7 +65,7 @@ func TestEffectsCloseGates(t *testing.T) {
 		{kind: TokensStale, authenticate: cause},
 		{kind: ReplicaFailed, read: cause, write: cause},
 		{kind: DiskFull, write: cause},
-		{kind: DiskLow, write: cause},
+		{kind: DiskLow},
 		{kind: LogDamaged},
 	} {
 		var m Monitor

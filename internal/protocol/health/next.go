@@ -11,7 +11,11 @@ func init() {
 		"Check what is mounted at its data directory, and whether the store was moved.",
 		StoreGone, StoreDeleted, OtherDisk)
 	setNextStep("Free space on that disk or enlarge it, but delete nothing in the data directory.",
-		DiskFull, DiskLow, DiskFillsUp, NoRoomToReopen)
+		DiskFull, NoRoomToReopen)
+	setNextStep("Purge secrets that nobody needs, free other space on that disk, or enlarge it. "+
+		"Delete nothing in the data directory.", DiskLow, DiskFillsUp)
+	setNextStep("If a caller writes by mistake, revoke it, and purge what it has written with dsvctl secret purge -r.",
+		HeavyWriters)
 	setNextStep("Look for disk errors in that machine's kernel log. "+
 		"Replace the disk only when dsvctl nodes may-stop says yes.", DiskHangs, DiskHangsAlone, ShardsDamaged)
 	setNextStep("Install the version of DSV that the other nodes run.", VersionTooOld)

@@ -1169,6 +1169,7 @@ type Info struct {
 	StoreUnreachable bool                   `protobuf:"varint,31,opt,name=store_unreachable,json=storeUnreachable,proto3" json:"store_unreachable,omitempty"`  // see dsv.MemberStatus
 	Zone             string                 `protobuf:"bytes,32,opt,name=zone,proto3" json:"zone,omitempty"`                                                   // by its own configuration
 	TooFewKeepers    bool                   `protobuf:"varint,70,opt,name=too_few_keepers,json=tooFewKeepers,proto3" json:"too_few_keepers,omitempty"`         // it would need the key custodians after a restart
+	Writers          []byte                 `protobuf:"bytes,110,opt,name=writers,proto3" json:"writers,omitempty"`                                            // while its disk fills up: Writers, encoded, so that earlier releases count no elements
 	AuditFailing     bool                   `protobuf:"varint,50,opt,name=audit_failing,json=auditFailing,proto3" json:"audit_failing,omitempty"`              // see dsv.MemberStatus
 	BackupUs         int64                  `protobuf:"varint,60,opt,name=backup_us,json=backupUs,proto3" json:"backup_us,omitempty"`                          // when its newest complete backup began, in microseconds since 1970; 0 if it knows of none
 	BackupEra        uint64                 `protobuf:"fixed64,61,opt,name=backup_era,json=backupEra,proto3" json:"backup_era,omitempty"`                      // of that backup, see recovery.MembershipHash; 0 if its job cannot read it
@@ -1437,6 +1438,13 @@ func (x *Info) GetTooFewKeepers() bool {
 		return x.TooFewKeepers
 	}
 	return false
+}
+
+func (x *Info) GetWriters() []byte {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
 }
 
 func (x *Info) GetAuditFailing() bool {
@@ -2986,6 +2994,179 @@ func (x *StagedRow) GetMaxVersions() uint32 {
 	return 0
 }
 
+// Writers has the accounts that have lately added the most to a node's disk, the heaviest first.
+type Writers struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Writers       []*Writer              `protobuf:"bytes,1,rep,name=writers,proto3" json:"writers,omitempty"`
+	FadedUs       int64                  `protobuf:"varint,2,opt,name=faded_us,json=fadedUs,proto3" json:"faded_us,omitempty"` // in the store: when the counts were last lowered for their age, by this node's clock
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Writers) Reset() {
+	*x = Writers{}
+	mi := &file_wire_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Writers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Writers) ProtoMessage() {}
+
+func (x *Writers) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Writers.ProtoReflect.Descriptor instead.
+func (*Writers) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Writers) GetWriters() []*Writer {
+	if x != nil {
+		return x.Writers
+	}
+	return nil
+}
+
+func (x *Writers) GetFadedUs() int64 {
+	if x != nil {
+		return x.FadedUs
+	}
+	return 0
+}
+
+type Writer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Account       string                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"` // see auth.Caller
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Namespaces    []*NamespaceBytes      `protobuf:"bytes,3,rep,name=namespaces,proto3" json:"namespaces,omitempty"` // the most bytes first
+	Refused       bool                   `protobuf:"varint,4,opt,name=refused,proto3" json:"refused,omitempty"`      // it has reached its share of the disk
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Writer) Reset() {
+	*x = Writer{}
+	mi := &file_wire_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Writer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Writer) ProtoMessage() {}
+
+func (x *Writer) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Writer.ProtoReflect.Descriptor instead.
+func (*Writer) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Writer) GetAccount() string {
+	if x != nil {
+		return x.Account
+	}
+	return ""
+}
+
+func (x *Writer) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Writer) GetNamespaces() []*NamespaceBytes {
+	if x != nil {
+		return x.Namespaces
+	}
+	return nil
+}
+
+func (x *Writer) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
+type NamespaceBytes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // with a slash at its end it stands for a tree, and "" for all others
+	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NamespaceBytes) Reset() {
+	*x = NamespaceBytes{}
+	mi := &file_wire_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamespaceBytes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamespaceBytes) ProtoMessage() {}
+
+func (x *NamespaceBytes) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamespaceBytes.ProtoReflect.Descriptor instead.
+func (*NamespaceBytes) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *NamespaceBytes) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NamespaceBytes) GetBytes() int64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
 type StagedOp struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -2997,7 +3178,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3009,7 +3190,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[39]
+	mi := &file_wire_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3022,7 +3203,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{39}
+	return file_wire_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -3061,7 +3242,7 @@ type MissingShardRow struct {
 
 func (x *MissingShardRow) Reset() {
 	*x = MissingShardRow{}
-	mi := &file_wire_proto_msgTypes[40]
+	mi := &file_wire_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3254,7 @@ func (x *MissingShardRow) String() string {
 func (*MissingShardRow) ProtoMessage() {}
 
 func (x *MissingShardRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[40]
+	mi := &file_wire_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3267,7 @@ func (x *MissingShardRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingShardRow.ProtoReflect.Descriptor instead.
 func (*MissingShardRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{40}
+	return file_wire_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MissingShardRow) GetPath() []byte {
@@ -3216,7 +3397,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xbe\v\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xd8\v\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12%\n" +
 	"\x0emissing_shards\x18\x02 \x01(\x03R\rmissingShards\x12\x16\n" +
@@ -3258,7 +3439,8 @@ const file_wire_proto_rawDesc = "" +
 	"\fstore_server\x18\x1e \x01(\tR\vstoreServer\x12+\n" +
 	"\x11store_unreachable\x18\x1f \x01(\bR\x10storeUnreachable\x12\x12\n" +
 	"\x04zone\x18  \x01(\tR\x04zone\x12&\n" +
-	"\x0ftoo_few_keepers\x18F \x01(\bR\rtooFewKeepers\x12#\n" +
+	"\x0ftoo_few_keepers\x18F \x01(\bR\rtooFewKeepers\x12\x18\n" +
+	"\awriters\x18n \x01(\fR\awriters\x12#\n" +
 	"\raudit_failing\x182 \x01(\bR\fauditFailing\x12\x1b\n" +
 	"\tbackup_us\x18< \x01(\x03R\bbackupUs\x12\x1d\n" +
 	"\n" +
@@ -3389,7 +3571,20 @@ const file_wire_proto_rawDesc = "" +
 	"\x03ops\x18\x05 \x03(\v2\x15.dsv.wire.v1.StagedOpR\x03ops\x12\x18\n" +
 	"\aaborted\x18\x06 \x01(\bR\aaborted\x12\x19\n" +
 	"\bsince_us\x18\a \x01(\x03R\asinceUs\x12!\n" +
-	"\fmax_versions\x18\b \x01(\rR\vmaxVersions\"M\n" +
+	"\fmax_versions\x18\b \x01(\rR\vmaxVersions\"S\n" +
+	"\aWriters\x12-\n" +
+	"\awriters\x18\x01 \x03(\v2\x13.dsv.wire.v1.WriterR\awriters\x12\x19\n" +
+	"\bfaded_us\x18\x02 \x01(\x03R\afadedUs\"\x8f\x01\n" +
+	"\x06Writer\x12\x18\n" +
+	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12;\n" +
+	"\n" +
+	"namespaces\x18\x03 \x03(\v2\x1b.dsv.wire.v1.NamespaceBytesR\n" +
+	"namespaces\x12\x18\n" +
+	"\arefused\x18\x04 \x01(\bR\arefused\":\n" +
+	"\x0eNamespaceBytes\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"M\n" +
 	"\bStagedOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x1b\n" +
@@ -3415,7 +3610,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),                // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil),           // 1: dsv.wire.v1.StoreProof
@@ -3456,8 +3651,11 @@ var file_wire_proto_goTypes = []any{
 	(*State)(nil),                // 36: dsv.wire.v1.State
 	(*Progress)(nil),             // 37: dsv.wire.v1.Progress
 	(*StagedRow)(nil),            // 38: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),             // 39: dsv.wire.v1.StagedOp
-	(*MissingShardRow)(nil),      // 40: dsv.wire.v1.MissingShardRow
+	(*Writers)(nil),              // 39: dsv.wire.v1.Writers
+	(*Writer)(nil),               // 40: dsv.wire.v1.Writer
+	(*NamespaceBytes)(nil),       // 41: dsv.wire.v1.NamespaceBytes
+	(*StagedOp)(nil),             // 42: dsv.wire.v1.StagedOp
+	(*MissingShardRow)(nil),      // 43: dsv.wire.v1.MissingShardRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -3481,12 +3679,14 @@ var file_wire_proto_depIdxs = []int32{
 	33, // 18: dsv.wire.v1.NoteList.renewed:type_name -> dsv.wire.v1.Renewed
 	2,  // 19: dsv.wire.v1.Audit.proof:type_name -> dsv.wire.v1.Proof
 	37, // 20: dsv.wire.v1.State.progress:type_name -> dsv.wire.v1.Progress
-	39, // 21: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	42, // 21: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	40, // 22: dsv.wire.v1.Writers.writers:type_name -> dsv.wire.v1.Writer
+	41, // 23: dsv.wire.v1.Writer.namespaces:type_name -> dsv.wire.v1.NamespaceBytes
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -3501,7 +3701,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   41,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

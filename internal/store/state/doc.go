@@ -24,6 +24,7 @@
 //	'r' 'f'                                this store had all its shards once
 //	'r' 'm'                                the public key of this member
 //	'r' 'u'                                this store has not looked for all its shards yet
+//	'r' 'r'                                how much the heaviest writers have lately added to this store
 //	'r' 'g'                                the generation(4) of the log that this store follows, and a flag(1)
 //	'r' 'v' generation(8)                  this store has left that log for good
 //	'r' 'e' partition(2)                   the leader epoch(4) and topic id(16) of the newest applied record

@@ -96,6 +96,9 @@ func FilledKey() []byte { return []byte("rf") }
 // MemberKey holds the public member key with which this store was last opened.
 func MemberKey() []byte { return []byte("rm") }
 
+// WritersKey holds how much the heaviest writers have lately added to this store.
+func WritersKey() []byte { return []byte("rr") }
+
 // Absent reports whether there is certainly no row with this key.
 func Absent(tx store.Txn, key []byte) bool {
 	_, err := tx.Get(key)

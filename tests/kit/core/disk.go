@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -13,6 +14,8 @@ type Disk struct {
 	store.Store
 	Low  atomic.Bool // below the floor: no new work, but the log is applied
 	Full atomic.Bool // below half of it: nothing is written
+
+	Spare atomic.Int64 // the bytes that are otherwise free above the floor; 0 is plenty
 }
 
 // FillableDisk restarts the node on a Disk.
@@ -26,9 +29,20 @@ func (n *Node) FillableDisk() *Disk {
 	return d
 }
 
-func (n *Node) hasRoom() bool {
+// DiskFloor is the floor of every node's disk.
+const DiskFloor = 512 << 20
+
+func (n *Node) space() (free, floor int64) {
 	d, ok := n.Store.(*Disk)
-	return !ok || !d.Low.Load() && !d.Full.Load()
+	switch {
+	case !ok:
+		return -1, 0
+	case d.Full.Load():
+		return 0, DiskFloor
+	case d.Low.Load():
+		return DiskFloor - 1, DiskFloor
+	}
+	return DiskFloor + cmp.Or(d.Spare.Load(), 10*DiskFloor), DiskFloor
 }
 
 // Begin implements store.Store.

@@ -73,7 +73,7 @@ type Node struct {
 func (n *Node) Config() replica.Config {
 	c := n.c
 	return replica.Config{Node: n.ID, ClusterID: c.conf.ClusterID, Quorum: c.opt.Quorum, Partitions: c.opt.Partitions,
-		ShardCipherKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean.Load(), OnChecked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, LogRetention: c.opt.KeepLog, Logger: c.log, HasRoom: n.hasRoom}
+		ShardCipherKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean.Load(), OnChecked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, LogRetention: c.opt.KeepLog, Logger: c.log, Space: n.space}
 }
 
 // rowKey is each node's own.

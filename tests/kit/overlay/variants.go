@@ -20,7 +20,7 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
-		{"internal/node/replica/prepare_store.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
+		{"internal/node/replica/prepare_store.go", "s.db.update(ctx, mode,", "s.db.transact(ctx, mode, noSync,"}}},
 	// Gateway and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
 		{"internal/node/txn/attempt.go", "writeQuorum: r.member.Quorum.W,", "writeQuorum: r.member.Quorum.W - 1,"},
