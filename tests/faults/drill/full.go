@@ -35,6 +35,7 @@ func (d *drill) disk() {
 	})
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
+	d.runawaySteps()
 	d.Step("something else fills the disk of n1 to the last byte", full(0))
 	d.Step("secrets are stored on the other four", d.store(100))
 	d.Step("the disks of n2 and n3 are filled too", full(1, 2))
@@ -60,15 +61,18 @@ func (d *drill) disk() {
 		return nil
 	})
 	d.Step("every secret is read", d.readAll)
-	d.Step("the disks have room again, and the cluster is healthy by itself", func(ctx context.Context) error {
-		for _, k := range d.disks {
-			if err := k.Free(); err != nil {
-				return err
-			}
-		}
-		return d.healthy(ctx)
-	})
+	d.Step("the disks have room again, and the cluster is healthy by itself", d.freeDisks)
 	d.Step("secrets are stored again", d.store(100))
+}
+
+// freeDisks removes what has filled the disks, and waits until the cluster is healthy.
+func (d *drill) freeDisks(ctx context.Context) error {
+	for _, k := range d.disks {
+		if err := k.Free(); err != nil {
+			return err
+		}
+	}
+	return d.healthy(ctx)
 }
 
 // loseLogUnderFullDisks returns once every node knows that the topics are gone. A node with a full disk has stopped

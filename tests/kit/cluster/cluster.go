@@ -53,6 +53,8 @@ type Options struct {
 	Java       []string      // more flags for the JVMs of the brokers
 	Env        []string      // of the nodes
 	Drain      time.Duration // api.drain of the nodes
+	// KafkaProperties are more settings of real brokers.
+	KafkaProperties map[string]string
 	// SharedAudience gives the cluster the audience dsv, as dsvnode dev has it. The programs of a release refuse it.
 	SharedAudience bool
 	// Configure, where set, may change the configuration file of node i before its first start.

@@ -158,6 +158,7 @@ func (c *Cluster) startLog(ctx context.Context) error {
 		return err
 	}
 	o := kafka.Options{Brokers: c.opt.Kafka, Dir: filepath.Join(c.opt.Dir, "kafka"), TLSDir: c.lay.Broker(), BasePort: base - 11, Behind: c.frontOf("broker") != nil, Heap: c.opt.Heap, Java: c.opt.Java, Machine: c.opt.Machine}
+	o.Properties = c.opt.KafkaProperties
 	if c.opt.Bundled {
 		o.Settings = c.bundledSettings
 	}

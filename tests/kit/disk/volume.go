@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -90,16 +91,43 @@ func (k *Volume) Free() error {
 
 func (k *Volume) filler() string { return filepath.Join(k.At, "something-else") }
 
+// openFiller returns the file that takes the space, and its size so far.
+func (k *Volume) openFiller() (*os.File, int64, error) {
+	f, err := os.OpenFile(k.filler(), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, 0, err
+	}
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, size, nil
+}
+
+// Leave takes all but so many of the bytes that are free.
+func (k *Volume) Leave(free int64) error {
+	f, end, err := k.openFiller()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }()
+	var stat syscall.Statfs_t
+	if err := syscall.Statfs(k.At, &stat); err != nil {
+		return err
+	}
+	return syscall.Fallocate(int(f.Fd()), 0, end, int64(stat.Bavail)*int64(stat.Bsize)-free)
+}
+
 // Fill takes every byte that is free, 640 MB in a second, as a large copy does.
 func (k *Volume) Fill(ctx context.Context) error {
-	f, err := os.Create(k.filler())
+	f, end, err := k.openFiller()
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	end, step := int64(0), int64(32<<20)
+	step := int64(32 << 20)
 	for step > 0 {
 		err := syscall.Fallocate(int(f.Fd()), 0, end, step)
 		switch {
