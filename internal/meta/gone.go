@@ -24,10 +24,35 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	case justMoved(s):
 		return t.absenceOf(tx, Location{path, s.GetLastVersion()})
 	case !Exists(s):
-		return Absence{Gone: dsv.GonePurged}, nil
+		return t.absenceOfPurged(tx, path, s)
 	case LastPublicNumber(s) == 0:
 		return Absence{}, nil
 	}
+	if wasDestroyed, err := t.destroyedWhileLive(tx, path, s); err != nil || !wasDestroyed {
+		return Absence{}, err
+	}
+	return Absence{Gone: dsv.GoneDestroyed}, nil
+}
+
+// absenceOfPurged is Absence for a name that was purged. An environment counts a secret that was deleted before as only
+// deleted, so that cleaning up a former override does not make its reads fail.
+func (t Tracker) absenceOfPurged(tx store.Txn, path dsv.Path, s *metapb.SecretRow) (Absence, error) {
+	purged := Absence{Gone: dsv.GonePurged}
+	limits, err := LookupLimits(tx, t.partitionOf(path), path.NS)
+	switch {
+	case err != nil || !InheritanceOf(path.NS, limits).Recorded:
+		return purged, err
+	case s.GetLastVersion() == 0: // It had only labels or limits.
+		return Absence{}, nil
+	}
+	if wasLive, err := t.destroyedWhileLive(tx, path, s); err != nil || wasLive {
+		return purged, err
+	}
+	return Absence{}, nil
+}
+
+// destroyedWhileLive reports whether the last version of a secret is destroyed, and no delete came before that.
+func (t Tracker) destroyedWhileLive(tx store.Txn, path dsv.Path, s *metapb.SecretRow) (bool, error) {
 	last, _, err := versionOf(s, tx, t.partitionOf(path), path, s.GetLastVersion())
 	destruction := cmp.Or(last.Destruction, last.ofAll)
 	destroyedAt := destruction.GetAtUs()
@@ -39,10 +64,7 @@ func (t Tracker) Absence(tx store.Txn, path dsv.Path) (Absence, error) {
 	// An imported version that has expired ends at its expiry, and that is no delete either.
 	endedByDelete := destroyedAt > s.GetBoundaryUs() && !byLaterImport && s.GetBoundaryUs() != last.Expires
 	deletedBefore := last.Deleted != nil || endedByDelete
-	if err != nil || !last.Destroyed || deletedBefore {
-		return Absence{}, err
-	}
-	return Absence{Gone: dsv.GoneDestroyed}, nil
+	return last.Destroyed && !deletedBefore, err
 }
 
 // AbsenceAt returns what became of a secret that had a live version under a name at a time, and has left that name.

@@ -258,6 +258,27 @@ func TestRedatingBoundsTheTimesOfRequests(t *testing.T) {
 	}
 }
 
+func TestRedatingOfLayers(t *testing.T) {
+	w := newWorld(t)
+	w.quick = true
+	w.jumpOnce()
+	for _, layer := range []string{"first", "second"} {
+		change := &metapb.MetadataChange{Inherits: &metapb.Inherits{Layers: []string{layer}}}
+		w.run([]*metapb.Op{{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: change}}})
+	}
+	w.redate()
+	var changes []dsv.InheritsChange
+	w.read(func(tx store.Txn) {
+		must(0, EachEnvironment(tx, w.p, func(record dsv.Inheritance) error {
+			changes = record.Changes
+			return nil
+		}))(t)
+	})
+	if len(changes) != 2 || !changes[0].At.Before(changes[1].At.Time) || changes[1].At.UnixMicro() >= start+jump {
+		t.Errorf("got %+v", changes)
+	}
+}
+
 func TestRedatingTakesSteps(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true

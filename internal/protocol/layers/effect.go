@@ -19,6 +19,7 @@ func Effect(ctx context.Context, src Source, ns dsv.Namespace, change dsv.Planne
 	if err != nil {
 		return dsv.Effect{}, err
 	}
+	isEnvironment := slices.ContainsFunc(users.Environments, func(user dsv.Inheritance) bool { return user.Namespace == ns })
 	out := dsv.Effect{Environments: []dsv.EnvironmentEffect{}, Hidden: users.Hidden}
 	for _, st := range stacks {
 		e := dsv.EnvironmentEffect{Namespace: st.layers[len(st.layers)-1], Layers: st.layers, Keys: []dsv.KeyEffect{}}
@@ -30,7 +31,7 @@ func Effect(ctx context.Context, src Source, ns dsv.Namespace, change dsv.Planne
 		}
 		for _, key := range s.keys {
 			before := s.trails[key]
-			changed := before.changed(ns, change, after)
+			changed := before.changed(ns, isEnvironment, change, after)
 			e.Keys = append(e.Keys, compare(key, before.decide(st.layers, false), changed.decide(st.layers, false)))
 		}
 		out.Environments = append(out.Environments, e)
@@ -85,7 +86,7 @@ func stateAfter(change dsv.PlannedChange) (*dsv.Error, error) {
 }
 
 // changed returns a copy of the trail as it will be after a change in ns. absent is from stateAfter.
-func (t trail) changed(ns dsv.Namespace, change dsv.PlannedChange, absent *dsv.Error) trail {
+func (t trail) changed(ns dsv.Namespace, isEnvironment bool, change dsv.PlannedChange, absent *dsv.Error) trail {
 	t = slices.Clone(t)
 	own := &t[slices.IndexFunc(t, func(s step) bool { return s.path.NS == ns })]
 	wasAbsent := dsv.CodeOf(own.Err) == dsv.CodeNotFound
@@ -94,6 +95,8 @@ func (t trail) changed(ns dsv.Namespace, change dsv.PlannedChange, absent *dsv.E
 		own.Err = nil
 		return t
 	case wasAbsent && change.Op != dsv.OpPurge: // There is no live version to remove.
+		return t
+	case wasAbsent && isEnvironment && change.MovedTo.IsZero(): // There, a purge leaves a delete as it is.
 		return t
 	}
 	gone := *absent

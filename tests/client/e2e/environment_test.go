@@ -156,6 +156,17 @@ func TestOnlyADeleteOrAMoveDownUncoversAValue(t *testing.T) {
 		s.put(s.own, "PURGED")
 		must(s.c.Delete(ctx, in(s.own, "PURGED"), nil))
 		s.want(s.options("PURGED"), "PURGED=base")
+
+		if s.given == nil {
+			purge := dsv.PlannedChange{Op: dsv.OpPurge, Keys: s.options("PURGED").Keys}
+			if got := must(s.c.Effect(ctx, s.own, purge)).Environments[0].Keys[0]; got.After != s.base {
+				s.Errorf("the purge of a deleted override has the effect %+v", got)
+			}
+			must(s.c.Purge(ctx, in(s.own, "PURGED"), nil))
+			s.want(s.options("PURGED"), "PURGED=base")
+			must(s.c.Purge(ctx, in(s.own, "DESTROYED"), nil))
+			s.wantRefusal(s.options("DESTROYED"), "was purged")
+		}
 	})
 }
 

@@ -27,6 +27,7 @@ func testRandomOptions(t *testing.T, level format.Level) {
 		a.options = true
 		a.write(long.Choose(300, 2000))
 		a.attachAndDetach()
+		a.changeLayers()
 		for what, n := range agree(t, a.log).Seen {
 			seen[what] += n
 		}
@@ -45,6 +46,22 @@ func (a *author) attachAndDetach() {
 	for range 10 {
 		change := &metapb.MetadataChange{Labels: []*metapb.Label{{Name: attachedUnder, Value: pick(a, "a", "")}}}
 		op := &metapb.Op{Key: "RECORD", Kind: setMetadata, Options: &metapb.OpOptions{Metadata: change}}
+		a.commit(&metapb.Prepare{Namespace: "a/b", RequestedAtUs: a.now, Caller: "alice", Ops: []*metapb.Op{op}})
+	}
+}
+
+// changeLayers sets more lists than a row keeps, of which some are malformed, between changes of the limits.
+func (a *author) changeLayers() {
+	lists := [][]string{nil, {"a"}, {"a", "c"}, {"c", "a"}, {"c"}, {"a", "a"}, {"a/b"}, {"a//"}}
+	for range 120 {
+		change := &metapb.MetadataChange{CasRequired: pick(a, nil, nil, new(true), new(false))}
+		if !a.odds(6) {
+			change.Inherits = &metapb.Inherits{Layers: pick(a, lists...), Removed: a.odds(6)}
+		}
+		op := &metapb.Op{Kind: setLimits, Options: &metapb.OpOptions{Metadata: change, SyncMark: pick(a, "", "", "", "a")}}
+		if a.odds(20) {
+			op = &metapb.Op{Key: "K", Kind: setMetadata, Options: &metapb.OpOptions{Metadata: change}}
+		}
 		a.commit(&metapb.Prepare{Namespace: "a/b", RequestedAtUs: a.now, Caller: "alice", Ops: []*metapb.Op{op}})
 	}
 }
