@@ -38,6 +38,10 @@ func TestInheritingGrantsNothing(t *testing.T) {
 			as(own).want("GET "+native, prod, 200, "")
 		}
 		newClient(t, c.checked(), own).want("GET /v1/shop/data/prod/@all", prod, 403, "shop/base")
+		outsider := newClient(t, c.checked(), writer)
+		outsider.want("GET /v1/ns/NS/inherits", prod, 403, "")
+		outsider.want("GET /v1/ns/NS/effect?op=put", base, 403, "")
+		outsider.want("GET /v1/cluster/environments", prod, 200, `{"environments":[]}`)
 	})
 }
 
