@@ -14,8 +14,9 @@ import (
 
 const (
 	reachInterval = time.Second
-	reachTimeout  = 2 * time.Second // It leaves time for a new connection to a distant broker.
-	silentAfter   = 2               // A broker is silent once it has missed this many checks in a row.
+	reachTimeout  = 2 * time.Second  // It leaves time for a new connection to a distant broker.
+	silentAfter   = 2                // A broker is silent once it has missed this many checks in a row.
+	slowFor       = 15 * time.Second // A broker counts as slow for this long after a late response.
 )
 
 // BrokerContact is what this process knows of one broker of a replicated log.
@@ -23,7 +24,8 @@ type BrokerContact struct {
 	ID      int32
 	Addr    string // as host:port, or "" if it is not known
 	Leads   bool   // It leads some partition.
-	Silence Cause  // why it does not respond, or NoOutage if it does
+	Silence Cause  // why it does not respond, or NoOutage if it does or is only Slow
+	Slow    bool   // It takes connections, but has lately not responded in time. So the network is not at fault.
 }
 
 // Contacts returns the brokers that have the log, ordered by id. It returns none if the log is not replicated, or if
@@ -40,20 +42,28 @@ func (l *Log) Contacts() []BrokerContact {
 // notice a follower that cannot be reached, which Kafka may elect next.
 func (l *Log) watchContacts(sets []ReplicaSet) {
 	misses := map[int32]int{}
+	lastLate := map[int32]time.Time{}
 	for sleep.For(l.lifetime, reachInterval) {
 		if latest := l.Replicas(); len(latest) > 0 {
 			sets = latest
 		}
 		ids := brokerIDs(sets)
-		responds := make([]bool, len(ids))
-		lists.Parallel(ids, func(i int, id int32) { responds[i] = l.reaches(id) })
-
 		contacts := l.health.contactsOf(ids, l.cfg.Brokers)
+		responds, late := make([]bool, len(ids)), make([]bool, len(ids))
+		lists.Parallel(ids, func(i int, id int32) {
+			began := time.Now()
+			responds[i] = l.reaches(id)
+			late[i] = !responds[i] && time.Since(began) >= reachTimeout && l.connects(contacts[i].Addr)
+		})
 		for i, id := range ids {
 			misses[id]++
-			if responds[i] {
+			if responds[i] || late[i] {
 				misses[id] = 0
 			}
+			if late[i] {
+				lastLate[id] = time.Now()
+			}
+			contacts[i].Slow = time.Since(lastLate[id]) < slowFor
 			if misses[id] >= silentAfter {
 				contacts[i].Silence = l.health.silenceOf(contacts[i].Addr)
 			}
@@ -84,6 +94,18 @@ func (l *Log) reaches(id int32) bool {
 	defer cancel()
 	_, err := l.cl.Broker(int(id)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
 	return err == nil || l.health.respondedWithin(id, reachTimeout)
+}
+
+// connects reports whether a broker takes a new connection. It does so even while its requests wait for the disk.
+func (l *Log) connects(addr string) bool {
+	ctx, cancel := context.WithTimeout(l.lifetime, reachTimeout)
+	defer cancel()
+	conn, err := l.breaker.connect(ctx, "tcp", addr)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close()
+	return true
 }
 
 func (h *health) respondedWithin(id int32, limit time.Duration) bool {

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 )
@@ -40,6 +42,31 @@ func TestContactsShowEachDeafBroker(t *testing.T) {
 			want := slices.DeleteFunc([]string{addr}, func(addr string) bool { return addr == "" })
 			if len(n.Contacts()) != 3 || !slices.Equal(silent, want) {
 				t.Errorf("%q is deaf: %+v", addr, n.Contacts())
+			}
+		}
+	})
+}
+
+func TestABrokerThatTakesConnectionsIsSlowAndNotSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, network := memBrokers(t, 3)
+		kafka := b.Fake()
+		w := &world{t: t, cfg: newConfig(kafka.ListenAddrs())}
+		w.cfg.Dial = network.DialFrom("n")
+		if err := commitlog.Init(t.Context(), w.cfg); err != nil {
+			t.Fatal(err)
+		}
+		n := w.start()
+		var hangs atomic.Bool
+		kafka.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			kafka.KeepControl()
+			return nil, nil, hangs.Load() && kafka.CurrentNode() == 1
+		})
+		for _, slow := range []bool{true, false} {
+			hangs.Store(slow)
+			time.Sleep(40 * time.Second)
+			if c := n.Contacts()[1]; c.Slow != slow || c.Silence != commitlog.NoOutage {
+				t.Errorf("it hangs: %v, and the contact is %+v", slow, c)
 			}
 		}
 	})

@@ -22,7 +22,8 @@ func (r *report) diagnose() {
 			found = append(found, r.explainMachine(r.explainGaps(f.finding, f.gaps), f.machine))
 		}
 	}
-	for _, f := range slices.Concat(found, r.silentBrokers(), r.deafKeepers(), r.slowDisks(), r.slowLog(), r.laggingBrokers()) {
+	found = slices.Concat(found, r.silentBrokers(), r.deafKeepers(), r.slowBrokers(), r.slowDisks())
+	for _, f := range slices.Concat(found, r.slowLog(), r.laggingBrokers()) {
 		if f.Kind.Severity() > health.Warning {
 			r.reasons = append(r.reasons, f)
 		} else {
@@ -55,7 +56,7 @@ func (r *report) explainGaps(f *health.Finding, gaps []gap) *health.Finding {
 func (r *report) explainMachine(f *health.Finding, machine string) *health.Finding {
 	for _, p := range r.survey.on(machine) {
 		if p.role == roleBroker {
-			f = r.explainBroker(f.ExplainingAbout(p.subject(), health.BrokerDown), p)
+			f = r.explainBroker(f.ExplainingAbout(p.subject(), health.BrokerDown, health.BrokerSlow), p)
 		}
 	}
 	return f
@@ -111,6 +112,20 @@ func (r *report) silentBrokers() (found []*health.Finding) {
 	}
 	if len(found) == len(r.contacts) {
 		return nil
+	}
+	return found
+}
+
+// slowBrokers returns a finding for each broker that this node reaches, and that does not respond in time.
+func (r *report) slowBrokers() (found []*health.Finding) {
+	for _, b := range r.contacts {
+		p := r.brokerOf(b)
+		if !b.Slow || r.survey.isDown(p) {
+			continue
+		}
+		f := health.BrokerSlow.Newf("Kafka %s takes connections, but needs seconds to answer: the network is not at fault", p)
+		waiting := lists.FilterMap(r.survey.processes, func(n process) (gap, bool) { return gap{n, p}, n.role == roleNode })
+		found = append(found, r.explainBroker(r.explainGaps(f.About(p.subject(), ""), waiting), p))
 	}
 	return found
 }

@@ -178,6 +178,8 @@ var (
 	BrokersOutOfSync = define("brokers-out-of-sync", Warning, "runbooks/kafka-down", noEffect)
 	// BrokerDown means that the nodes do not reach one of several brokers.
 	BrokerDown = define("broker-down", Warning, "runbooks/kafka-down", noEffect)
+	// BrokerSlow means that a broker takes connections, but does not respond in time.
+	BrokerSlow = define("broker-slow", Warning, "runbooks/kafka-down", noEffect)
 	// LogSlow means that Kafka takes so long to acknowledge records that writes may fail.
 	LogSlow = define("log-slow", Degraded, "runbooks/kafka-down", noEffect)
 	// BrokerDiskLow means that little space is left on the disk of a broker.

@@ -56,6 +56,7 @@ func init() {
 	setNextStep("Check again in a minute. If the problem remains, check the load and the network of that node and of Kafka.",
 		Lagging, MemberUnsure)
 	setNextStep("Start that broker. If it runs, open its port in the firewall. Do not stop another broker meanwhile.", BrokerDown)
+	setNextStep("Check the disk and the load of that machine. Do not stop another broker meanwhile.", BrokerSlow)
 	setNextStep("Check the disk and the load of the broker that leads, and then those of the others.", LogSlow)
 	setNextStep("Start that machine, or fix its network. Do not stop or restart anything else meanwhile.", MachineDown)
 	setNextStep("Fix the network or the firewall of that machine. Do not stop or restart anything else meanwhile.", MachineCutOff)
