@@ -16,9 +16,13 @@ import (
 )
 
 const (
-	// maxUnauthenticated bounds the connections on which no authenticated request runs. Each takes 30 KB, or
+	// maxUnauthenticated bounds the connections that have had no authenticated request. Each takes 30 KB, or
 	// up to 150 KB with what may have arrived of its next request.
 	maxUnauthenticated = 2048
+
+	// maxIdle bounds the connections that are between two authenticated requests. They are counted apart, so that new
+	// clients do not close the connections of established ones.
+	maxIdle = 4096
 
 	// readAllowance is how many bytes a connection may receive before they must amount to the headers of a request, or
 	// to the next part of its body. It fits the longest headers plus one TLS record, or the whole body of the largest
@@ -40,6 +44,7 @@ const (
 // connLimiter bounds the number and the rate of unauthenticated connections. The zero value is ready to use.
 type connLimiter struct {
 	unauthenticated limit.Conns
+	idle            limit.Conns
 	paused          atomic.Int64 // connections in throttle
 }
 
@@ -54,7 +59,13 @@ func (l *connLimiter) wrap(raw net.Conn) net.Conn {
 	raw = dial.Direct(raw)
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	l.unauthenticated.Add(raw, host, maxUnauthenticated)
-	return &clientConn{Metered: limit.Meter(raw, readAllowance), host: host, unauthenticated: &l.unauthenticated}
+	return &clientConn{Metered: limit.Meter(raw, readAllowance), host: host, limiter: l}
+}
+
+func (l *connLimiter) remove(conn net.Conn) {
+	if !l.idle.Remove(conn) {
+		l.unauthenticated.Remove(conn)
+	}
 }
 
 // stateChanged renews a connection's read allowance whenever a request begins or ends, and throttles it after an
@@ -97,15 +108,15 @@ type tcpConn interface {
 	SetLinger(seconds int) error
 }
 
-// clientConn is a connection below TLS. It counts as unauthenticated, except while an authenticated request
-// runs on it.
+// clientConn is a connection below TLS. It counts as unauthenticated until its first authenticated request, and as
+// idle whenever it has none after that.
 type clientConn struct {
 	*limit.Metered
-	host            string
-	unauthenticated *limit.Conns
-	authenticated   atomic.Bool // the current request has had a valid token
-	inFirstRequest  atomic.Bool // the first request has not ended
-	value           atomic.Pointer[any]
+	host           string
+	limiter        *connLimiter
+	authenticated  atomic.Bool // the current request has had a valid token
+	inFirstRequest atomic.Bool // the first request has not ended
+	value          atomic.Pointer[any]
 
 	mu      sync.Mutex
 	running int // authenticated requests
@@ -119,7 +130,7 @@ func (c *clientConn) beginAuthenticated() {
 	c.authenticated.Store(true)
 	c.running++
 	if c.running == 1 {
-		c.unauthenticated.Remove(c.Conn)
+		c.limiter.remove(c.Conn)
 	}
 }
 
@@ -129,7 +140,7 @@ func (c *clientConn) endAuthenticated() {
 	defer c.mu.Unlock()
 	c.running--
 	if c.running == 0 && !c.closed {
-		c.unauthenticated.Add(c.Conn, c.host, maxUnauthenticated)
+		c.limiter.idle.Add(c.Conn, c.host, maxIdle)
 	}
 }
 
@@ -137,7 +148,7 @@ func (c *clientConn) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = true
-	c.unauthenticated.Remove(c.Conn)
+	c.limiter.remove(c.Conn)
 	return c.Conn.Close()
 }
 

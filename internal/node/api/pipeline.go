@@ -80,6 +80,9 @@ func (c *Call) run() (err error) {
 		c.memory.caller = caller
 		requests, total := c.server.quotas.requests(c.Route)
 		if !requests.Take(caller, 1, total) {
+			if c.R.ContentLength > smallBody && !c.awaitsContinue() {
+				c.drainBody()
+			}
 			return errTooManyRequests
 		}
 		defer requests.Release(caller, 1)

@@ -10,11 +10,16 @@ import (
 const (
 	maxMemory    = 512 << 20 // bytes of bodies, shards and values, of all requests in flight
 	maxLongPolls = 4096
+
+	// maxUploads bounds the bytes of the large bodies whose requests are in flight. One caller gets half of it, which
+	// takes two seconds to read at pacePerByte. More would only make all of them time out.
+	maxUploads = 64 << 20
 )
 
 var (
 	errTooManyRequests = overQuota("this token has too many requests in flight on this node")
 	errTooMuchMemory   = overQuota("this token's requests in flight are too large in total for this node")
+	errTooManyUploads  = overQuota("this node is busy with other large requests: send the same request again")
 )
 
 func overQuota(detail string) error {
@@ -27,6 +32,7 @@ type quotas struct {
 	inFlight  limit.Quota // requests
 	longPolls limit.Quota // requests that wait for changes
 	memory    limit.Quota // bytes
+	uploads   limit.Quota // bytes of large bodies, as announced
 	bodies    limit.Quota // bodies that are being read; counted for pacePerByte, and not limited
 
 	maxInFlight int64
@@ -46,6 +52,16 @@ type memoryAccount struct {
 	quotas  *quotas
 	caller  string
 	charged int64
+	upload  int64 // what the request holds of quotas.uploads
+}
+
+// reserveUpload takes room for the whole of a large body.
+func (a *memoryAccount) reserveUpload(bytes int64) error {
+	if !a.quotas.uploads.Take(a.caller, bytes, maxUploads) {
+		return errTooManyUploads
+	}
+	a.upload = bytes
+	return nil
 }
 
 func (a *memoryAccount) charge(bytes int64) error {
@@ -59,6 +75,10 @@ func (a *memoryAccount) charge(bytes int64) error {
 func (a *memoryAccount) release() {
 	a.quotas.memory.Release(a.caller, a.charged)
 	a.charged = 0
+	if a.upload > 0 {
+		a.quotas.uploads.Release(a.caller, a.upload)
+		a.upload = 0
+	}
 }
 
 // ChargeMemory charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany if

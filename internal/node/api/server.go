@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	readHeaderTimeout = 5 * time.Second
+	readHeaderTimeout = 15 * time.Second // also of a handshake, which must outlast a crowd of new clients
 	readTimeout       = 30 * time.Second
 	writeTimeout      = 60 * time.Second
 	idleTimeout       = 2 * time.Minute

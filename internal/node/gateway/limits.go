@@ -18,7 +18,7 @@ const (
 	maxCPUCooldown = 2 * time.Second
 )
 
-// errBusy ends a request that ran out of time behind other requests of the same token.
+// errBusy ends a request that has waited too long behind other requests of the same token.
 var errBusy = &dsv.Error{
 	Kind:       dsv.KindTooMany,
 	Code:       dsv.CodeTooMany,
@@ -26,8 +26,14 @@ var errBusy = &dsv.Error{
 	RetryAfter: time.Second,
 }
 
-// acquireTransit waits until the caller may have so many more bytes in transit in one direction.
+// acquireTransit waits until the caller may have so many more bytes in transit in one direction. It waits for
+// half of the request's time at most, since a request that begins later would time out with its work half done.
 func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, bytes int64) (release func(), _ error) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+	}
 	release, err := direction.Acquire(ctx, s.Caller.Account, bytes, maxTransit)
 	if err != nil {
 		return nil, errBusy
