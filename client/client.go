@@ -25,8 +25,10 @@ import (
 const (
 	DefaultTimeout        = 15 * time.Second
 	DefaultAttemptTimeout = 6 * time.Second // the server answers within 4 s
-	dialTimeout           = 2 * time.Second
 )
+
+// connectTimeout outlasts a try, so that a busy node's work on a connection serves the next one.
+const connectTimeout = 15 * time.Second
 
 // Config says which nodes a client talks to, and how it authenticates.
 type Config struct {
@@ -36,7 +38,7 @@ type Config struct {
 	CAFile         string         // a PEM file, read again when it changes; excludes RootCAs
 	CAPEM          []byte         // the text of such a file; excludes RootCAs and CAFile
 	Timeout        time.Duration  // of a whole call, retries included; 0 = DefaultTimeout
-	AttemptTimeout time.Duration  // of one try at one node; 0 = DefaultAttemptTimeout
+	AttemptTimeout time.Duration  // of one try at one node, first for its connection and then for its response; 0 = DefaultAttemptTimeout
 	Once           bool           // try each endpoint at most once, and generate no idempotency keys: for callers that retry by themselves
 	Waiting        func(error)    // if set, gets the error so far before each wait between two rounds of tries; may be called concurrently
 	UserAgent      string
@@ -47,9 +49,9 @@ type Config struct {
 	// or holds no complete token, the last token stays in use. A pipe is read once.
 	TokenFile string
 
-	// HedgeAfter says when a call goes to a second node while the first has not answered.
-	//   - 0: when the first node hangs, as the package's documentation describes. With Once or HTTPClient, never.
-	//   - More than 0: whenever no node has answered a read for so long. Writes and watches are then never hedged.
+	// HedgeAfter is how long a node may be silent before the client compares it with the others, as the package's
+	// documentation describes.
+	//   - 0: twice the average latency. With Once or HTTPClient, never.
 	//   - Less than 0: never.
 	HedgeAfter time.Duration
 
@@ -86,7 +88,7 @@ type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
 	preferred atomic.Uint32 // index of the endpoint that answered last, where the next call begins
-	detector  *detector     // nil unless calls are hedged by default
+	detector  *detector     // nil unless calls are hedged
 	token     credentials
 	ca        caReloader
 	holders   holdersCache // used only in end-to-end mode
@@ -145,14 +147,17 @@ func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, er
 	}
 	c.ca.file, c.ca.node, c.ca.current = cfg.CAFile, cfg.Node, newTransport(roots, cfg.Node)
 	hedgesByDefault := cfg.HedgeAfter == 0 && !cfg.Once && cfg.HTTPClient == nil
-	if hedgesByDefault && len(c.endpoints) > 1 {
+	if (hedgesByDefault || cfg.HedgeAfter > 0) && len(c.endpoints) > 1 {
 		c.detector = newDetector(c)
 	}
 	return c, nil
 }
 
-// Close closes the idle connections. The client stays usable.
+// Close ends the probes and closes the idle connections. The client stays usable.
 func (c *Client) Close() {
+	if c.detector != nil {
+		c.detector.close()
+	}
 	c.holders.close()
 	c.ca.transport().CloseIdleConnections()
 	if c.cfg.HTTPClient != nil {
@@ -164,9 +169,9 @@ func (c *Client) Close() {
 // (HTTP/1.1), which is the fastest way under load.
 func newTransport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
+		DialContext:         (&net.Dialer{Timeout: connectTimeout, KeepAlive: 15 * time.Second}).DialContext,
 		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: verifyNode(node), ClientSessionCache: tls.NewLRUClientSessionCache(64)},
-		TLSHandshakeTimeout: dialTimeout,
+		TLSHandshakeTimeout: connectTimeout,
 		MaxIdleConns:        1024,
 		MaxIdleConnsPerHost: 256,
 		IdleConnTimeout:     60 * time.Second,

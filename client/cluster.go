@@ -11,7 +11,7 @@ import (
 func (c *Client) Status(ctx context.Context) (s dsv.Status, err error) {
 	q := newReadCall("status", http.MethodGet, "", "/v1/cluster")
 	q.singleRound = true
-	q.nodeSpecific = true
+	q.mayOverlap = false
 	_, err = c.fetch(ctx, q, &s)
 	return s, err
 }

@@ -45,7 +45,6 @@ func (c *Client) QueryTokens(ctx context.Context, query dsv.TokenQuery) (page ds
 func (c *Client) VerifyStore(ctx context.Context) (report dsv.StoreReport, err error) {
 	for !report.Done && err == nil {
 		q := newReadCall("store verify", http.MethodPost, "", "/v1/store/verify")
-		q.nodeSpecific = true
 		if report.Reload > 0 {
 			q.param("reload", strconv.FormatUint(report.Reload, 10))
 		}

@@ -53,7 +53,7 @@ func (c *timedCluster) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !strings.HasPrefix(r.URL.Path, "/v1/") {
 		count, takes, status = &c.probes, node.probe, 200
 	}
-	if node.unready {
+	if node.unready && count == &c.probes {
 		status = 503
 	}
 	count.Add(1)
@@ -81,6 +81,7 @@ func timedClient(t *testing.T, cfg Config, nodes ...timedNode) (*Client, *timedC
 	if c.detector != nil {
 		c.detector.observeLatency(working.call)
 	}
+	t.Cleanup(c.Close)
 	cluster := &timedCluster{nodes: nodes}
 	c.cfg.HTTPClient = &http.Client{Transport: cluster}
 	return c, cluster
@@ -100,6 +101,8 @@ func timedCall(t *testing.T, c *Client, op string) (_ time.Duration, err error) 
 		_, err = c.Env(t.Context(), p.NS, dsv.EnvRequest{Text: []byte("K=enc(v)")}, nil)
 	case "mount":
 		_, err = c.CreateMount(t.Context(), p.NS, dsv.MountChange{})
+	case "token":
+		_, err = c.PutSetting(t.Context(), dsv.Setting{Type: "token"})
 	case "watch":
 		_, err = c.WatchTree(t.Context(), "", "")
 	}
@@ -116,19 +119,23 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 		calls int32
 		took  time.Duration
 	}{
-		"read":                {"get", Config{}, []timedNode{paused, working}, 2, 84 * ms},
-		"write":               {"put", Config{}, []timedNode{paused, working}, 2, 84 * ms},
-		"no handshake":        {"env", Config{}, []timedNode{unconnected, working}, 1, 59 * ms},
-		"two hang":            {"get", Config{}, []timedNode{unconnected, unconnected, working}, 1, 1059 * ms},
-		"the other is sealed": {"get", Config{}, []timedNode{late, {unready: true}}, 1, time.Second},
-		"long call":           {"get", Config{}, []timedNode{{probe: ms, call: 3 * time.Second}, working}, 1, 3 * time.Second},
-		"busy cluster":        {"get", Config{}, []timedNode{busy, busy, busy}, 1, 3300 * ms},
-		"env":                 {"env", Config{}, []timedNode{late, working}, 1, time.Second},
-		"mount":               {"mount", Config{}, []timedNode{late, working}, 1, time.Second},
-		"watch":               {"watch", Config{}, []timedNode{late, working}, 1, time.Second},
-		"once":                {"get", Config{Once: true}, []timedNode{late, working}, 1, time.Second},
-		"off":                 {"get", Config{HedgeAfter: -1}, []timedNode{late, working}, 1, time.Second},
-		"fixed time":          {"put", Config{HedgeAfter: ms}, []timedNode{late, working}, 1, time.Second},
+		"read":                 {"get", Config{}, []timedNode{paused, working}, 2, 84 * ms},
+		"write":                {"put", Config{}, []timedNode{paused, working}, 2, 84 * ms},
+		"no handshake":         {"env", Config{}, []timedNode{unconnected, working}, 1, 59 * ms},
+		"two hang":             {"get", Config{}, []timedNode{unconnected, unconnected, working}, 1, 2059 * ms},
+		"the other is sealed":  {"get", Config{}, []timedNode{late, {unready: true}}, 1, time.Second},
+		"long call":            {"get", Config{}, []timedNode{{probe: ms, call: 3 * time.Second}, working}, 1, 3 * time.Second},
+		"busy cluster":         {"get", Config{}, []timedNode{busy, busy, busy}, 1, 3300 * ms},
+		"env":                  {"env", Config{}, []timedNode{late, working}, 1, time.Second},
+		"mount":                {"mount", Config{}, []timedNode{late, working}, 1, time.Second},
+		"watch":                {"watch", Config{}, []timedNode{late, working}, 1, time.Second},
+		"once":                 {"get", Config{Once: true}, []timedNode{late, working}, 1, time.Second},
+		"off":                  {"get", Config{HedgeAfter: -1}, []timedNode{late, working}, 1, time.Second},
+		"own delay":            {"put", Config{HedgeAfter: 200 * ms}, []timedNode{late, working}, 2, 309 * ms},
+		"own delay, long call": {"get", Config{HedgeAfter: ms}, []timedNode{{call: time.Second}, working}, 1, time.Second},
+		"not ready":            {"put", Config{}, []timedNode{{probe: ms, call: time.Second, unready: true}, working}, 2, 84 * ms},
+		"no key, no handshake": {"token", Config{}, []timedNode{unconnected, working}, 1, 59 * ms},
+		"no key":               {"token", Config{}, []timedNode{late, working}, 1, time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, cluster := timedClient(t, tt.cfg, tt.nodes...)
@@ -179,14 +186,13 @@ func TestWhichCallsOverlap(t *testing.T) {
 	}
 }
 
-func TestFirstCallStaysWithANodeThatAcceptsIt(t *testing.T) {
-	overloaded := timedNode{connect: 10 * ms, probe: never, call: 3 * time.Second}
-	for first, want := range map[timedNode]time.Duration{overloaded: 3010 * ms, unconnected: 159 * ms} {
+func TestANewClientLeavesAHungNode(t *testing.T) {
+	for first, want := range map[timedNode]time.Duration{paused: 234 * ms, unconnected: 159 * ms} {
 		synctest.Test(t, func(t *testing.T) {
-			c, cluster := timedClient(t, Config{}, first, working)
+			c, _ := timedClient(t, Config{}, first, working)
 			c.detector = newDetector(c)
-			if took, err := timedCall(t, c, "get"); err != nil || took != want || cluster.calls.Load() != 1 {
-				t.Errorf("%d calls in %s, %v", cluster.calls.Load(), took, err)
+			if took, err := timedCall(t, c, "get"); err != nil || took != want {
+				t.Errorf("it took %s, want %s: %v", took, want, err)
 			}
 		})
 	}
@@ -210,26 +216,6 @@ func TestConcurrentCallsShareProbesAndRemember(t *testing.T) {
 			t.Errorf("%d probes", n)
 		}
 	})
-}
-
-func TestStuckCallsAreHedgedWithinABudget(t *testing.T) {
-	for op, hedges := range map[string]int32{"put": 1, "large": 0} {
-		synctest.Test(t, func(t *testing.T) {
-			c, cluster := timedClient(t, Config{}, working, working)
-			for range 100 {
-				_, _ = timedCall(t, c, op)
-			}
-			cluster.nodes[0].call = 3 * time.Second
-			var calls sync.WaitGroup
-			for range 50 {
-				calls.Go(func() { _, _ = timedCall(t, c, op) })
-			}
-			calls.Wait()
-			if got := cluster.calls.Load() - 150; got != hedges {
-				t.Errorf("%s: %d hedges", op, got)
-			}
-		})
-	}
 }
 
 func TestOutcomeOfTwoTriesOfAWrite(t *testing.T) {

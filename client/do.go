@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -40,12 +41,8 @@ type call struct {
 
 	// mayOverlap means that two nodes may work on the call at once. Among the writes, this holds for single
 	// transactions, which the log decides once for each idempotency key. It does not hold for calls that take long by
-	// design.
+	// design, or in which a node answers about itself.
 	mayOverlap bool
-	// longPoll means that a node delays its response until something changes, so silence is no sign of a fault.
-	longPoll bool
-	// nodeSpecific means that each node answers about itself, so a faster node is no substitute for a slow one.
-	nodeSpecific bool
 	// refusalsNotStored means that the log keeps no refusal under the idempotency key. So the refusal of one try does
 	// not show the outcome of an earlier one.
 	refusalsNotStored bool
@@ -105,13 +102,20 @@ func (a *Answered) Error() string {
 	return text + ", request " + a.RequestID
 }
 
-// try sends q to one node.
+// try sends q to one node. Its time begins again once it has a connection, so that a handshake with a busy node does
+// not use up the time for the response.
 func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, *dsv.Error) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout+q.extraTime)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	limit := c.cfg.AttemptTimeout + q.extraTime
+	timeout := time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })
+	defer timeout.Stop()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { q.resent, sent = q.resent || sent, true },
+		GotConn: func(httptrace.GotConnInfo) {
+			timeout.Reset(limit)
+			q.resent, sent = q.resent || sent, true
+		},
 	})
 	src := &requestBody{b: q.body}
 	defer src.stop()
@@ -132,6 +136,9 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, 
 	} else {
 		sender := http.Client{Transport: c.ca.transport(), CheckRedirect: noRedirect}
 		resp, err = sender.Do(req)
+	}
+	if errors.Is(err, context.Canceled) { // A RoundTripper of the caller may not report the cause.
+		err = cmp.Or(context.Cause(ctx), err)
 	}
 	if err != nil {
 		return nil, unreachableError(q, endpoint, sent, err)
@@ -231,6 +238,9 @@ func errorFromResponse(q *call, endpoint string, resp *http.Response, body []byt
 	if code == dsv.CodePathDecoded { // Callers take KindNotFound for an absent secret.
 		e = dsv.E(dsv.KindInternal, code, "the node got the namespace with / in place of %2F. "+
 			"Have the proxy at "+endpoint+" pass paths unchanged: in nginx, remove the / at the end of proxy_pass")
+	}
+	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 16); err == nil && e.RetryAfter == 0 {
+		e.RetryAfter = time.Duration(seconds) * time.Second // A proxy's response, or one to HEAD, has only the header.
 	}
 	e.Op, e.Path = q.op, q.name
 	e.Err = &Answered{Endpoint: endpoint, Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), fromNode: code != ""}

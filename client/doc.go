@@ -2,8 +2,8 @@
 // arguments and results are in package dsv.
 //
 // A [Client] talks to one or more nodes of one cluster over TLS, and stays with the node that answered last. If it is
-// safe, a failed call is retried at the next node, and then at all of them again, with a growing backoff, until
-// [Config.Timeout] is over. Whether it is safe depends on the failure:
+// safe, a failed call is retried at the next node, and then at all of them again, with a growing random backoff,
+// until [Config.Timeout] is over. Whether it is safe depends on the failure:
 //
 //   - the request was never sent (no connection, a failed TLS handshake): always;
 //   - 503 and 429 of a node, which promise "no effect": always;
@@ -15,9 +15,9 @@
 //     holds its operation's id, whose outcome [Client.Operation] returns from any node;
 //   - everything else: never.
 //
-// If a node is silent for unusually long, the client probes it and another node. If only the other one answers, the
+// If a node is silent for unusually long, the client probes it and another node. If only the other one is ready, the
 // call is hedged: reads, and writes of secrets with an idempotency key, go to that node as well, and later calls begin
-// there. A write still takes effect only once. See [Config.HedgeAfter].
+// there. A write still takes effect only once. docs/reference/api-clients.md has the exact rules.
 //
 // If a node refuses the token, the call is sent once more: with the token in [Config.TokenFile] if that has changed, or
 // after a new login if [Config.Login] is set.

@@ -112,7 +112,7 @@ func TestADeadNodeDoesNotProlongAFailover(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, cluster := timedClient(t, Config{}, nodes...)
 				c.cfg.HTTPClient.Transport = logOutage{cluster, time.Now().Add(outage)}
-				if took, err := timedCall(t, c, op); err != nil || took > outage+failoverRetryInterval {
+				if took, err := timedCall(t, c, op); err != nil || took > outage+2*failoverRetryInterval {
 					t.Errorf("%s at %v: %v after %v", op, nodes, err, took)
 				}
 			})

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"net/http/httptrace"
@@ -11,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/sleep"
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // tryResult is the result of sending a call to one endpoint.
@@ -30,7 +29,8 @@ func (c *Client) tries(ctx context.Context, q *call, first uint32) iter.Seq[tryR
 		order[i] = (first + uint32(i)) % uint32(len(order))
 	}
 	return func(yield func(tryResult) bool) {
-		if c.hedges(q) {
+		if c.detector != nil {
+			q.mayOverlap = q.mayOverlap && q.isIdempotent()
 			h := hedge{c: c, q: q, untried: order, results: make(chan tryResult, len(order))}
 			h.run(ctx, yield)
 			return
@@ -49,35 +49,51 @@ func (c *Client) tryAt(ctx context.Context, q call, index uint32) tryResult {
 	return tryResult{index, a, err, q.resent, time.Since(began)}
 }
 
-// hedges reports whether q may go to another node before the current try has timed out.
-func (c *Client) hedges(q *call) bool {
-	if c.cfg.HedgeAfter > 0 {
-		return q.read && !q.longPoll
-	}
-	return c.detector != nil && q.isIdempotent() && !q.nodeSpecific
-}
-
-// hedge is one round of a call, in which the next try starts as soon as the newest one has failed or is overdue.
+// hedge is one round of a call, in which the next try starts when the newest one has failed, or its node is slower than
+// another. A node has at most one running try.
 type hedge struct {
 	c       *Client
 	q       *call
 	untried []uint32
-	running int // the number of tries whose results have not been received yet
+	running []*runningTry // the tries whose results have not been received yet, the oldest first
 	results chan tryResult
 	tasks   sync.WaitGroup
 
-	logReady chan uint32 // gets the endpoint of awaitLog once that is ready; nil while awaitLog does not run
-	awaited  *uint32     // the only endpoint that is retried, so that the round ends when the others have answered
-	settled  bool        // no further try may start
+	// lackedLog are the nodes that could not reach the log, and get the call again once they can. Otherwise a try at a
+	// node that has failed together with Kafka's leader would block the round beyond the failover.
+	lackedLog []uint32
+	settled   bool // no further try may start
 }
 
 // runningTry is a try that has started.
 type runningTry struct {
-	index      uint32
-	began      time.Time
-	connected  atomic.Bool // until then, no part of the request has reached the node
-	responding atomic.Bool // the response has begun
-	cancel     context.CancelCauseFunc
+	index  uint32
+	state  atomic.Int32
+	cancel context.CancelFunc
+}
+
+// The states of a runningTry. It never returns to an earlier one.
+const (
+	tryUntraced int32 = iota // a RoundTripper that reports no connections may have sent the request
+	tryConnecting
+	trySent
+	tryWithdrawn // the request never reaches the node
+)
+
+// isSent reports whether the request may have reached the node.
+func (f *runningTry) isSent() bool {
+	state := f.state.Load()
+	return state == trySent || state == tryUntraced
+}
+
+// withdraw ends the try if it still waits for its connection, and reports whether it did. The transport completes the
+// handshake all the same, and keeps the connection.
+func (f *runningTry) withdraw() bool {
+	withdrawn := f.state.CompareAndSwap(tryConnecting, tryWithdrawn)
+	if withdrawn {
+		f.cancel()
+	}
+	return withdrawn
 }
 
 // run yields results as they arrive. Only the error of a write is deferred until the other tries have ended, since one
@@ -86,65 +102,49 @@ func (h *hedge) run(ctx context.Context, yield func(tryResult) bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer h.wait()
 	defer cancel()
-	var newest *runningTry
 	var deferred []tryResult
-	due := true
-	for h.running+len(h.untried) > 0 {
-		if due && len(h.untried) > 0 {
-			newest = h.start(ctx)
-		}
-		result, ended := h.next(ctx, newest)
-		// Two tries may be too many for a slow link, so by default an older one is not replaced.
-		due = !ended || result.index == newest.index || h.c.detector == nil
-		if !ended {
-			continue
-		}
-		h.running--
+	h.start(ctx, h.untried[0])
+	for len(h.running) > 0 {
+		result := h.next(ctx)
 		if result.err == nil {
 			yield(result)
 			return
 		}
+		// Two tries may be too many for a slow link, so an older one is not replaced.
+		wasNewest := result.index == h.newest().index
+		h.noteFailure(ctx, result)
 		deferred = append(deferred, result)
-		if !h.c.safeToRetry(h.q, result.err) || ctx.Err() != nil {
-			h.untried = nil
-			h.logReady = nil
-			h.settled = true
-		} else if result.err.Code == dsv.CodeLogUnavailable {
-			h.awaitLog(ctx, result.index)
-		}
-		if !h.q.read && h.running > 0 {
-			continue
-		}
-		for i, failed := range deferred {
-			failed.resent = failed.resent || slices.ContainsFunc(deferred[i+1:], tryResult.inDoubt)
-			if !yield(failed) {
+		if h.q.read || len(h.running) == 0 {
+			if !yieldFailures(deferred, yield) {
 				return
 			}
+			deferred = nil
 		}
-		deferred = nil
+		if wasNewest && !h.settled && len(h.untried) > 0 {
+			h.start(ctx, h.untried[0])
+		}
 	}
 }
 
-// awaitLog sends the call again to a node that could not reach the log, as soon as that node is ready. Otherwise a try
-// at a node that has failed together with Kafka's leader would block the round beyond the failover.
-func (h *hedge) awaitLog(ctx context.Context, index uint32) {
-	if h.logReady != nil || h.settled || h.c.detector == nil || !h.q.mayOverlap {
-		return
+func (h *hedge) newest() *runningTry { return h.running[len(h.running)-1] }
+
+func (h *hedge) noteFailure(ctx context.Context, result tryResult) {
+	h.running = slices.DeleteFunc(h.running, func(f *runningTry) bool { return f.index == result.index })
+	h.settled = h.settled || !h.c.safeToRetry(h.q, result.err) || ctx.Err() != nil
+	if result.err.Code == dsv.CodeLogUnavailable && !h.c.cfg.Once && !h.q.singleRound {
+		h.lackedLog = append(h.lackedLog, result.index)
 	}
-	h.awaited = cmp.Or(h.awaited, &index)
-	if *h.awaited != index {
-		return
-	}
-	ready := make(chan uint32, 1)
-	h.logReady = ready
-	h.tasks.Go(func() {
-		for sleep.For(ctx, failoverRetryInterval) {
-			if h.c.detector.probe(ctx, index, "/readyz?for=write") == nil {
-				ready <- index
-				return
-			}
+}
+
+// yieldFailures yields the results of tries that have overlapped, and reports whether the caller wants more.
+func yieldFailures(results []tryResult, yield func(tryResult) bool) bool {
+	for i, failed := range results {
+		failed.resent = failed.resent || slices.ContainsFunc(results[i+1:], tryResult.inDoubt)
+		if !yield(failed) {
+			return false
 		}
-	})
+	}
+	return true
 }
 
 // inDoubt reports whether a write that has failed may have taken effect.
@@ -152,74 +152,82 @@ func (t tryResult) inDoubt() bool {
 	return t.resent || t.err.Kind == dsv.KindUnknownOutcome || t.err.Kind == dsv.KindInternal
 }
 
-// start sends the call to the first untried endpoint.
-func (h *hedge) start(ctx context.Context) *runningTry {
-	f := &runningTry{index: h.untried[0], began: time.Now()}
-	h.untried = h.untried[1:]
-	h.running++
-	ctx, f.cancel = context.WithCancelCause(ctx)
-	detector := h.c.detector
-	if detector != nil {
-		ctx = httptrace.WithClientTrace(ctx, detector.trace(f))
-	}
-	callCopy := *h.q
-	callCopy.header = callCopy.header.Clone()
+// start sends the call to an endpoint.
+func (h *hedge) start(ctx context.Context, index uint32) {
+	isThis := func(other uint32) bool { return other == index }
+	h.untried = slices.DeleteFunc(h.untried, isThis)
+	h.lackedLog = slices.DeleteFunc(h.lackedLog, isThis)
+	f := &runningTry{index: index}
+	h.running = append(h.running, f)
+	ctx, f.cancel = context.WithCancel(httptrace.WithClientTrace(ctx, h.trace(f)))
+	q := *h.q
+	q.header = q.header.Clone()
 	h.tasks.Go(func() {
-		result := h.c.tryAt(ctx, callCopy, f.index)
-		settled := result.err == nil || !h.c.safeToRetry(&callCopy, result.err)
-		if detector != nil && settled && callCopy.mayOverlap {
-			detector.observeLatency(time.Since(f.began))
+		result := h.c.tryAt(ctx, q, index)
+		if f.state.Load() == tryWithdrawn {
+			result = tryResult{index: index, err: unreachableError(&q, h.c.endpoints[index], false, context.DeadlineExceeded)}
+		}
+		if q.mayOverlap && (result.err == nil || !h.c.safeToRetry(&q, result.err)) {
+			h.c.detector.observeLatency(result.took)
 		}
 		h.results <- result
 	})
-	return f
 }
 
-// next returns the next result, or false if another try is due before that.
-func (h *hedge) next(ctx context.Context, newest *runningTry) (tryResult, bool) {
-	if len(h.untried) == 0 && h.logReady == nil {
-		return <-h.results, true
+// trace returns hooks that note the progress of a try, and report it to the detector.
+func (h *hedge) trace(f *runningTry) *httptrace.ClientTrace {
+	began := time.Now()
+	signsOfLife := &h.c.detector.signsOfLife[f.index]
+	return &httptrace.ClientTrace{
+		GetConn: func(string) { f.state.CompareAndSwap(tryUntraced, tryConnecting) },
+		GotConn: func(got httptrace.GotConnInfo) {
+			f.state.CompareAndSwap(tryConnecting, trySent)
+			if !f.isSent() {
+				_ = got.Conn.Close() // The try was withdrawn this instant, and the request is not written yet.
+			}
+			if !got.Reused {
+				h.c.detector.observeLatency(time.Since(began))
+				signsOfLife.Add(1)
+			}
+		},
+		GotFirstResponseByte: func() { signsOfLife.Add(1) },
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	due := make(chan uint32, 1)
-	others := h.untried
+}
+
+// next returns the next result. Until that comes, it hedges whenever the node of the newest try is slower than another.
+func (h *hedge) next(ctx context.Context) tryResult {
+	for !h.settled && len(h.untried)+len(h.lackedLog) > 0 {
+		faster, stop := h.watchNewest(ctx)
+		select {
+		case result := <-h.results:
+			stop()
+			return result
+		case index := <-faster:
+			stop()
+			h.c.preferred.Store(index)
+			if h.newest().withdraw() || h.q.mayOverlap {
+				h.start(ctx, index)
+			}
+		}
+	}
+	return <-h.results
+}
+
+// watchNewest returns a channel that gets a node which is faster than that of the newest try.
+func (h *hedge) watchNewest(ctx context.Context) (_ <-chan uint32, stop func()) {
+	newest := h.newest()
+	others := slices.Concat(
+		lists.Map(h.untried, func(index uint32) readiness { return readiness{index, !h.q.read} }),
+		lists.Map(h.lackedLog, func(index uint32) readiness { return readiness{index, true} }),
+	)
+	ctx, stop = context.WithCancel(ctx)
+	faster := make(chan uint32, 1)
 	h.tasks.Go(func() {
-		if index, ok := h.overdue(ctx, newest, others); ok {
-			due <- index
+		if index, ok := h.c.detector.watch(ctx, h.q, newest, others); ok {
+			faster <- index
 		}
 	})
-	select {
-	case result := <-h.results:
-		return result, true
-	case index := <-h.logReady:
-		h.logReady = nil
-		h.untried = slices.Concat([]uint32{index}, others)
-		return tryResult{}, false
-	case index := <-due:
-		i := slices.Index(others, index)
-		h.untried = slices.Concat(others[i:], others[:i])
-	}
-	switch {
-	case h.c.cfg.HedgeAfter > 0:
-		return tryResult{}, false
-	case !newest.connected.Load():
-		newest.cancel(context.DeadlineExceeded) // Then only one node gets the request.
-	case h.q.mayOverlap:
-		return tryResult{}, false
-	}
-	return <-h.results, true
-}
-
-// overdue waits until the call should also go to one of the other endpoints, and returns that endpoint.
-func (h *hedge) overdue(ctx context.Context, f *runningTry, others []uint32) (uint32, bool) {
-	if len(others) == 0 {
-		return 0, false
-	}
-	if after := h.c.cfg.HedgeAfter; after > 0 {
-		return others[0], sleep.For(ctx, after)
-	}
-	return h.c.detector.watch(ctx, h.q, f, others)
+	return faster, stop
 }
 
 // wait waits until all tries have ended, and wipes the responses that came too late.

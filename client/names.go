@@ -85,7 +85,6 @@ func (c *Client) WatchTree(ctx context.Context, below, cursor string) (got dsv.T
 // newWatchCall returns a long poll: the node responds once something has changed.
 func newWatchCall(name, url string) *call {
 	q := newReadCall("watch", http.MethodGet, name, url)
-	q.longPoll = true
 	q.mayOverlap = false
 	return q
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -17,14 +18,14 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// The backoff between two rounds over the endpoints doubles within these bounds.
+// The backoff between two rounds over the endpoints doubles within these bounds. Jitter adds up to as much again.
 const (
 	minBackoff = 100 * time.Millisecond
-	maxBackoff = 2 * time.Second
+	maxBackoff = time.Second
 
 	// failoverRetryInterval replaces the backoff while the log is unavailable. That is no sign of overload, and usually
 	// ends within seconds.
-	failoverRetryInterval = 500 * time.Millisecond
+	failoverRetryInterval = 300 * time.Millisecond
 )
 
 // do sends q with the current token. If a node refuses that token and the token file or a new login has
@@ -101,11 +102,7 @@ func (c *Client) doAs(ctx context.Context, q *call, token string) (*response, er
 		case failed.unknown != nil:
 			need = failed.slowest
 		}
-		wait := max(backoff, failed.last.RetryAfter)
-		if failed.answered != nil && failed.answered.Code == dsv.CodeLogUnavailable {
-			wait = failoverRetryInterval
-		}
-		if !sleepBeforeRetry(ctx, wait, need) {
+		if !sleepBeforeRetry(ctx, failed.wait(backoff), need) {
 			return nil, failed.err()
 		}
 	}
@@ -118,6 +115,7 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *respo
 	first := c.preferred.Load()
 	end, _ := ctx.Deadline()
 	failed.slowest = 0
+	failed.retryAfter = 0
 	for result := range c.tries(ctx, q, first) {
 		index, err := result.index, result.err
 		if err == nil {
@@ -166,7 +164,18 @@ type failures struct {
 	unknown     *dsv.Error // the last error of a write that may have taken effect
 	silent      []string   // the endpoints that gave no answer
 
-	slowest time.Duration // the longest wait for an answer in the newest round
+	slowest    time.Duration // the longest wait for an answer in the newest round
+	retryAfter time.Duration // the longest Retry-After in the newest round
+}
+
+// wait returns the time until the next round. It is random, so that clients which have failed together do not return
+// together.
+func (f *failures) wait(backoff time.Duration) time.Duration {
+	least := max(backoff, f.retryAfter)
+	if f.answered != nil && f.answered.Code == dsv.CodeLogUnavailable {
+		least = failoverRetryInterval
+	}
+	return least + rand.N(least)
 }
 
 // hasOperation reports whether only one try may have taken effect, and its id is known.
@@ -194,6 +203,7 @@ func (f *failures) add(err *dsv.Error, retryable bool) {
 		f.certificate = err
 	}
 	f.last = err
+	f.retryAfter = max(f.retryAfter, err.RetryAfter)
 	if err.Code != CodeUnreachable && (f.answered == nil || saysMore(err, f.answered)) {
 		f.answered = err
 	}

@@ -25,9 +25,6 @@ func (c slowDownloads) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestASlowDownloadIsNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cluster := timedClient(t, Config{}, working, working)
-		for range callsPerHedge {
-			c.detector.observeLatency(working.call)
-		}
 		c.cfg.HTTPClient.Transport = slowDownloads{cluster}
 		if _, err := timedCall(t, c, "get"); err != nil || cluster.calls.Load() != 1 {
 			t.Errorf("%d calls: %v", cluster.calls.Load(), err)

@@ -163,7 +163,7 @@ func (a *attempt) commit(ctx context.Context) (verdict e2e.Verdict, _ error) {
 		if len(equal) >= k && equal[0].decode(&verdict) && verdict.Tx == a.tx && verdict.Status.State.Final() {
 			return verdict, nil
 		}
-		if got.refusal(k) != nil || !sleep.For(ctx, backoff) {
+		if got.refusal(k) != nil || !sleep.For(ctx, withJitter(backoff)) {
 			return verdict, request.UnknownOutcome(a.tx)
 		}
 	}

@@ -29,14 +29,17 @@ const (
 type balancerDetector struct {
 	mu        sync.Mutex
 	byAddress map[string]*endpointHistory
+	claims    map[addressClaim]bool
 }
+
+// addressClaim says that an endpoint is reported as the own address of the member with a key.
+type addressClaim struct{ address, key string }
 
 // endpointHistory is what the connections to one endpoint have shown.
 type endpointHistory struct {
 	key        string // of the first connection
 	count      int
 	isBalancer bool // a later connection had another key
-	claimed    bool // the address is reported as that member's own
 }
 
 // observe notes the key of a connection to an endpoint.
@@ -52,14 +55,30 @@ func (f *balancerDetector) observe(address, key string) {
 	f.byAddress[address] = known
 }
 
-// claim notes that an address is reported as that of the member with a key. If the address shows a second key, it
-// counts as a balancer anyway.
+// claim notes that an endpoint is reported as the address of the member with a key. If the endpoint shows a second key,
+// it counts as a balancer anyway.
 func (f *balancerDetector) claim(address, key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if known := f.byAddress[address]; known != nil && known.key == key {
-		known.claimed = true
+	if f.claims == nil {
+		f.claims = map[addressClaim]bool{}
 	}
+	f.claims[addressClaim{address, key}] = true
+}
+
+// owner returns the key of the member whose own address an endpoint is, or "" if it may be a balancer.
+func (f *balancerDetector) owner(address string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	known := f.byAddress[address]
+	if known == nil || known.mayBalance(address, f.claims) {
+		return ""
+	}
+	return known.key
+}
+
+func (h *endpointHistory) mayBalance(address string, claims map[addressClaim]bool) bool {
+	return h.isBalancer || !claims[addressClaim{address, h.key}] && h.count < sameKeyLimit
 }
 
 // candidates returns the endpoints that are balancers, or may be.
@@ -67,7 +86,7 @@ func (f *balancerDetector) candidates() (addresses []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for address, known := range f.byAddress {
-		if known.isBalancer || !known.claimed && known.count < sameKeyLimit {
+		if known.mayBalance(address, f.claims) {
 			addresses = append(addresses, address)
 		}
 	}
@@ -113,8 +132,12 @@ func (l *link) connectDirectly(ctx context.Context) (_ *conn, first error) {
 	l.mu.Lock()
 	addresses := slices.Clone(l.addresses)
 	l.mu.Unlock()
-	for _, address := range addresses {
-		c, err := l.s.dial(ctx, address)
+	for i, address := range addresses {
+		limit := dialTimeout
+		if i == len(addresses)-1 {
+			limit = max(limit, l.s.cfg.AttemptTimeout)
+		}
+		c, err := l.s.dial(ctx, address, limit)
 		if err == nil && c.key == l.key {
 			l.markReached(address)
 			return c, nil
@@ -146,7 +169,7 @@ func (l *link) search(ctx context.Context) *conn {
 			return c
 		}
 		address := addresses[rand.IntN(len(addresses))]
-		c, err := l.s.dial(ctx, address)
+		c, err := l.s.dial(ctx, address, dialTimeout)
 		if err != nil { // The balancer may have picked a member that is down.
 			continue
 		}

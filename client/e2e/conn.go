@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	dialTimeout     = 2 * time.Second // for a connection with its handshake
+	dialTimeout     = 2 * time.Second // for TCP, while another address remains to be tried
 	maxHeaderSize   = 16 << 10        // in bytes
 	maxResponseSize = 64 << 20
 )
@@ -34,10 +34,12 @@ type conn struct {
 	used    time.Time
 }
 
-func (s *session) dial(ctx context.Context, address string) (*conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+// dial connects to an address. Only TCP is bounded by limit. The handshake has all the time of ctx, since a new one
+// would only add to the load of a busy member.
+func (s *session) dial(ctx context.Context, address string, limit time.Duration) (*conn, error) {
+	dialCtx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	raw, err := s.transport.Dial(ctx, "tcp", address)
+	raw, err := s.transport.Dial(dialCtx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -59,13 +61,12 @@ func (s *session) dial(ctx context.Context, address string) (*conn, error) {
 func (c *conn) close() { c.tls.NetConn().Close() }
 
 // exchange sends a request and reads the whole response. After an error the connection is closed.
-func (c *conn) exchange(req *http.Request) (resp *http.Response, err error) {
+func (c *conn) exchange(req *http.Request, deadline time.Time) (resp *http.Response, err error) {
 	defer func() {
 		if err != nil {
 			c.close()
 		}
 	}()
-	deadline, _ := req.Context().Deadline()
 	if err := c.tls.SetDeadline(deadline); err != nil {
 		return nil, err
 	}

@@ -88,6 +88,8 @@ func (v *configDiscovery) addReply(got replies) bool {
 			address := reported.Addresses[name]
 			if u, err := url.Parse("//" + address); err == nil && u.Host == address && u.Port() != "" {
 				l.addAddressHint(address)
+			}
+			if slices.ContainsFunc(v.s.cfg.Endpoints, func(e string) bool { return endpointAt(e).address == address }) {
 				v.s.balancers.claim(address, l.key)
 			}
 		}

@@ -5,12 +5,19 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 const (
-	// A round sends to all members once it has taken four times the average latency, within these bounds.
-	minHedge = 25 * time.Millisecond
-	maxHedge = 500 * time.Millisecond
+	// A round sends to all members once it has taken hedgeFactor times as long as its first answer, and as the average
+	// round. Without any answer, no member is slower than another, and the round waits for maxHedge.
+	hedgeFactor = 4
+	minHedge    = 25 * time.Millisecond
+	maxHedge    = 2 * time.Second
+
+	// shortHedge is the wait for further members where the latency says nothing, as in a long poll.
+	shortHedge = 500 * time.Millisecond
 
 	// extraWait is how long a round waits for more answers than k.
 	extraWait = 250 * time.Millisecond
@@ -20,12 +27,12 @@ const (
 type round struct {
 	members    []member                          // in the order in which they get the request
 	initial    int                               // how many get it at once; each failure adds one more
-	hedgeDelay time.Duration                     // the wait until all get it; 0 derives it from the average latency
-	send       func(index int, to member) *reply // runs on a goroutine that may outlast the round, by AttemptTimeout at most
+	hedgeDelay time.Duration                     // the wait until all get it; 0 derives it from the latency
+	send       func(index int, to member) *reply // runs on a goroutine that may outlast the round
 	done       func(replies) bool
 
 	// Once all members have the request and startGrace returns true, the round waits only for the time grace.
-	// startGrace may be nil.
+	// Without a hedgeDelay, it waits at least as long as it has taken so far. startGrace may be nil.
 	startGrace func(replies) bool
 	grace      time.Duration
 }
@@ -43,28 +50,31 @@ func (s *session) gather(ctx context.Context, r round) (got replies) {
 		}
 	}
 	began := time.Now()
-	hedge := time.NewTimer(cmp.Or(r.hedgeDelay, s.hedgeDelay()))
+	hedge := time.NewTimer(cmp.Or(r.hedgeDelay, maxHedge))
 	defer hedge.Stop()
 	var graceOver <-chan time.Time
 	for sendMore(r.initial); len(got) < sent; {
 		if graceOver == nil && sent == len(r.members) && r.startGrace != nil && r.startGrace(got) {
-			graceOver = time.After(r.grace)
+			graceOver = time.After(r.graceAfter(time.Since(began)))
 		}
 		select {
-		case reply := <-arrivals:
-			got = append(got, reply)
+		case arrived := <-arrivals:
+			got = append(got, arrived)
 			if r.done(got) {
 				s.observeLatency(r, time.Since(began))
 				return got
 			}
 			switch {
-			case !reply.answered():
-				reply.from.markSuspect()
+			case !arrived.answered():
+				arrived.from.markSuspect()
 				sendMore(1)
 			case len(got) == sent:
 				sendMore(len(r.members))
 			case r.hedgeDelay > maxHedge: // Long polls end at about the same time.
-				hedge.Reset(maxHedge)
+				hedge.Reset(shortHedge)
+			case r.hedgeDelay == 0 && lists.Count(got, (*reply).answered) == 1:
+				took := time.Since(began)
+				hedge.Reset(max(hedgeFactor*took, s.hedgeDelay()) - took)
 			}
 		case <-hedge.C:
 			for _, m := range got.notReplied(r.members[:sent]) {
@@ -80,6 +90,13 @@ func (s *session) gather(ctx context.Context, r round) (got replies) {
 	return got
 }
 
+func (r round) graceAfter(took time.Duration) time.Duration {
+	if r.hedgeDelay == 0 {
+		return max(r.grace, took)
+	}
+	return r.grace
+}
+
 func (r round) deliver(index int, arrivals chan<- *reply, ended <-chan struct{}) {
 	reply := r.send(index, r.members[index])
 	select {
@@ -90,7 +107,7 @@ func (r round) deliver(index int, arrivals chan<- *reply, ended <-chan struct{})
 }
 
 func (s *session) hedgeDelay() time.Duration {
-	return min(max(4*time.Duration(s.avgLatency.Load()), minHedge), maxHedge)
+	return min(max(hedgeFactor*time.Duration(s.avgLatency.Load()), minHedge), maxHedge)
 }
 
 func (s *session) observeLatency(r round, took time.Duration) {

@@ -119,7 +119,7 @@ func (l *link) markReached(address string) {
 
 // use sends a request on a connection to the member, and keeps the connection for the next request.
 func (l *link) use(c *conn, req *http.Request) (*http.Response, error) {
-	resp, err := c.exchange(req)
+	resp, err := c.exchange(req, time.Now().Add(l.s.cfg.AttemptTimeout))
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (l *link) closeIdle() {
 }
 
 // endpoint sends one request to an address from the client's configuration. Any peer may answer there, so the request
-// must not be confidential.
+// must not be confidential, and must have no body.
 type endpoint struct {
 	s       *session
 	address string
@@ -178,7 +178,16 @@ type endpoint struct {
 }
 
 func (e *endpoint) RoundTrip(req *http.Request) (*http.Response, error) {
-	c, err := e.s.dial(req.Context(), e.address)
+	if key := e.s.balancers.owner(e.address); key != "" {
+		e.link = e.s.linkTo(key)
+		if kept := e.link.takeIdle(); kept != nil {
+			if resp, err := e.link.use(kept, req); err == nil {
+				return resp, nil
+			}
+		}
+		e.link = nil // Another member may have the address by now.
+	}
+	c, err := e.s.dial(req.Context(), e.address, e.s.cfg.AttemptTimeout)
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func (s *session) send(ctx context.Context, to member, m message) *reply {
 }
 
 func (s *session) sendVia(ctx context.Context, transport http.RoundTripper, to member, m message) *reply {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.cfg.AttemptTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*s.cfg.AttemptTimeout) // to connect, and for the response
 	defer cancel()
 	method := http.MethodGet
 	if m.body != nil {

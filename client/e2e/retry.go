@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -13,8 +14,12 @@ import (
 // The backoff between two tries triples within these bounds.
 const (
 	minBackoff = 10 * time.Millisecond
-	maxBackoff = 2 * time.Second
+	maxBackoff = time.Second
 )
+
+// withJitter returns a random time from d to twice that, so that clients which have failed together do not return
+// together.
+func withJitter(d time.Duration) time.Duration { return d + rand.N(d) }
 
 // errRetryNow requests another try without a backoff, since the last one has made progress.
 var errRetryNow = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
@@ -46,15 +51,19 @@ func (s *session) retry(ctx context.Context, try func(*cluster) error) error {
 		if s.cfg.Waiting != nil {
 			s.cfg.Waiting(err)
 		}
-		if deadline, _ := ctx.Deadline(); time.Until(deadline) < 2*backoff || !sleep.For(ctx, backoff) {
+		wait := withJitter(backoff)
+		if dsv.KindOf(err) == dsv.KindTooMany {
+			wait = withJitter(max(backoff, dsv.AsError(err).RetryAfter))
+		}
+		if deadline, _ := ctx.Deadline(); time.Until(deadline) < wait+backoff || !sleep.For(ctx, wait) {
 			return err
 		}
 		backoff = min(3*backoff, maxBackoff)
 	}
 }
 
-// tryOnce calls try once. It fetches the active CONFIG before the first try, and again after a transient failure.
-// retryNow reports whether the next try needs no backoff.
+// tryOnce calls try once. It fetches the active CONFIG before the first try, and again after a transient failure
+// other than overload. retryNow reports whether the next try needs no backoff.
 func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (retryNow bool, err error) {
 	c := s.active.Load()
 	if c == nil {
@@ -63,7 +72,7 @@ func (s *session) tryOnce(ctx context.Context, try func(*cluster) error) (retryN
 		}
 	}
 	err = try(c)
-	if err == errRetryNow || !isTransient(err) || ctx.Err() != nil {
+	if err == errRetryNow || !isTransient(err) || dsv.KindOf(err) == dsv.KindTooMany || ctx.Err() != nil {
 		return err == errRetryNow, err
 	}
 	now, unconfirmed := s.refresh(ctx, c)

@@ -32,7 +32,7 @@ func (s *session) PutSetting(ctx context.Context, setting dsv.Setting) (done dsv
 		got := s.gather(ctx, round{
 			members:    members,
 			initial:    1, // It appends the setting, so that the others need not.
-			hedgeDelay: maxHedge,
+			hedgeDelay: shortHedge,
 			send:       func(_ int, to member) *reply { return s.send(ctx, to, m) },
 			done:       func(got replies) bool { return got.refusal(c.Q.K) != nil },
 			startGrace: enoughApplied,

@@ -62,9 +62,8 @@ type Settings struct {
 	Token   dsv.Secret
 	CAPEM   string // At most one of CA and CAPEM is set.
 
-	AutoLogin  *client.AutoLogin // nil if there is a token, or no way to log in
-	LogsIn     bool              // the command makes or ends a login, so it needs no credential
-	HedgeAfter time.Duration     // as in client.Config
+	AutoLogin *client.AutoLogin // nil if there is a token, or no way to log in
+	LogsIn    bool              // the command makes or ends a login, so it needs no credential
 
 	endToEndOptions
 	BeforeGateway     *Settings // the settings before useGatewayToken, or nil if that has not run
@@ -174,7 +173,7 @@ func (a *App) Client() (*client.Client, error) {
 	}
 	cfg := client.Config{
 		Endpoints: s.Addr, Node: s.Node, Token: s.Token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.CAPEM),
-		Timeout: s.Timeout, HedgeAfter: s.HedgeAfter, Once: s.NoRetry, UserAgent: "dsvctl/" + version.Build() + a.agentSuffix,
+		Timeout: s.Timeout, Once: s.NoRetry, UserAgent: "dsvctl/" + version.Build() + a.agentSuffix,
 		Fingerprint: s.Fingerprint,
 	}
 	memory := ProtectionMemory(a)

@@ -20,8 +20,6 @@ import (
 const (
 	// DefaultTimeout is how long to wait for the cluster while a usable file exists.
 	DefaultTimeout = 3 * time.Second
-	// HedgeAfter lets a client reach a working node within that time, although some others hang.
-	HedgeAfter = 600 * time.Millisecond
 	// maxClockSkew is how far the clock may have been set back since the file was written.
 	maxClockSkew = time.Minute
 )

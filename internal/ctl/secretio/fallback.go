@@ -44,8 +44,6 @@ func (o *FallbackFlags) Register(a *cmdutil.App, cmd *cobra.Command) {
 			return cmdutil.Usage("--max-stale takes a time like 24h, and needs --fallback")
 		case o.Path == "-" || o.keyPath == "-":
 			return cmdutil.Usage("--fallback and --fallback-key must be files, not standard input (-)")
-		case o.Path != "":
-			a.Settings.HedgeAfter = fallback.HedgeAfter
 		}
 		return body(cmd, list)
 	}

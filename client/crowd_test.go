@@ -1,0 +1,164 @@
+package client
+
+import (
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/kit/memnet"
+)
+
+// busyCluster is five nodes with real TLS, which take equally long for a handshake and for a response.
+type busyCluster struct {
+	handshake, response time.Duration
+
+	connections, abandoned, calls atomic.Int32
+}
+
+func (b *busyCluster) start(t *testing.T, certificates []tls.Certificate) *Client {
+	network := memnet.New()
+	var endpoints []string
+	for i := range 5 {
+		endpoints = append(endpoints, fmt.Sprintf("n%d:8400", i))
+		listener, err := network.Listen("tcp", endpoints[i])
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &http.Server{Handler: b, ConnState: b.count}
+		config := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			time.Sleep(b.handshake)
+			return &certificates[0], nil
+		}}
+		go func() { _ = server.Serve(tls.NewListener(listener, config)) }()
+		t.Cleanup(func() {
+			_ = server.Close()
+			time.Sleep(time.Minute)
+		})
+	}
+	c, err := New(Config{Endpoints: endpoints})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	transport := c.ca.transport()
+	transport.Proxy = nil
+	transport.DialContext = network.DialFrom("client")
+	transport.TLSClientConfig.InsecureSkipVerify = true
+	return c
+}
+
+func (b *busyCluster) count(_ net.Conn, state http.ConnState) {
+	switch state {
+	case http.StateNew:
+		b.connections.Add(1)
+	case http.StateClosed:
+		b.abandoned.Add(1)
+	}
+}
+
+func (b *busyCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path, "/v1/") {
+		b.calls.Add(1)
+	}
+	time.Sleep(b.response)
+	w.Header().Set("DSV-Code", "ok")
+	fmt.Fprint(w, "{}")
+}
+
+func TestABusyClusterGetsEachCallOnceOnFewConnections(t *testing.T) {
+	sample := httptest.NewTLSServer(nil)
+	sample.Close()
+	for _, tt := range []struct {
+		handshake, response time.Duration
+		connections         int32
+	}{
+		{ms, ms, 1},
+		{time.Second, time.Second, 2},
+		{3 * time.Second, 3 * time.Second, 3},
+		{5 * time.Second, 5 * time.Second, 4},
+		{10 * ms, 2 * time.Second, 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := &busyCluster{handshake: tt.handshake, response: tt.response}
+			c := cluster.start(t, sample.TLS.Certificates)
+			const calls = 6
+			for range calls {
+				if _, err := timedCall(t, c, "get"); err != nil {
+					t.Fatalf("%+v: %v", tt, err)
+				}
+			}
+			if cluster.calls.Load() != calls || cluster.connections.Load() != tt.connections || cluster.abandoned.Load() > 0 {
+				t.Errorf("%+v: %d calls on %d connections, of which %d were closed",
+					tt, cluster.calls.Load(), cluster.connections.Load(), cluster.abandoned.Load())
+			}
+		})
+	}
+}
+
+// refusingNode refuses the first request of each client, and notes how long the client then waits.
+type refusingNode struct {
+	status int
+	header http.Header
+	first  time.Time
+	waited time.Duration
+}
+
+func (n *refusingNode) RoundTrip(*http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	if n.first.IsZero() {
+		n.first = time.Now()
+		maps.Copy(w.Header(), n.header)
+		w.WriteHeader(n.status)
+		return w.Result(), nil
+	}
+	n.waited = time.Since(n.first)
+	w.Header().Set("DSV-Code", "ok")
+	fmt.Fprint(w, "{}")
+	return w.Result(), nil
+}
+
+func TestClientsThatFailTogetherReturnApart(t *testing.T) {
+	for name, tt := range map[string]struct {
+		status     int
+		code       dsv.Code
+		retryAfter string
+		least      time.Duration
+	}{
+		"backoff":  {503, dsv.CodeSealed, "", minBackoff},
+		"overload": {429, dsv.CodeTooMany, "1", time.Second},
+		"proxy":    {503, "", "2", 2 * time.Second},
+		"failover": {503, dsv.CodeLogUnavailable, "1", failoverRetryInterval},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			waits := make([]time.Duration, 100)
+			var clients sync.WaitGroup
+			for i := range waits {
+				node := &refusingNode{status: tt.status, header: http.Header{"Dsv-Code": {string(tt.code)}, "Retry-After": {tt.retryAfter}}}
+				c, err := New(Config{Endpoints: []string{"n0"}, HTTPClient: &http.Client{Transport: node}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				clients.Go(func() {
+					_, _ = timedCall(t, c, "get")
+					waits[i] = node.waited
+				})
+			}
+			clients.Wait()
+			first, last := slices.Min(waits), slices.Max(waits)
+			if first < tt.least || last >= 2*tt.least || last-first < tt.least/2 {
+				t.Errorf("%s: the clients return after %v to %v", name, first, last)
+			}
+		})
+	}
+}
