@@ -1,12 +1,18 @@
 package main
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv/tests/kit/cluster"
+)
 
 // warm loads each system, so that Kafka's JVM has compiled its code.
 func warm(ctx context.Context, o options, systems []*system) error {
 	for _, s := range systems {
 		step("warming %s", s.name)
-		if err := s.warm(ctx, o); err != nil {
+		// A broker that has just started can stall for over a second, and nodes refuse writes meanwhile.
+		if err := cluster.Retry(ctx, o.warm+time.Minute, func() error { return s.warm(ctx, o) }); err != nil {
 			return err
 		}
 	}
