@@ -73,6 +73,7 @@ var drills = []struct {
 	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "one token fills the disks under load; then they are full to the last byte, and a node restarts", (*drill).disk},
 	{"soak", "under steady churn with short retentions, only history takes more and more space", (*drill).soak},
+	{"crowd", "thousands of new clients start at once, and established ones go on", (*drill).crowd},
 	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},
 	{"grow", "under load a cluster of four nodes moves to one of five", (*drill).grow},
 	{"zone", "under load a zone is killed, cut off and wiped, in layouts of three to five zones", (*drill).zone},
