@@ -116,10 +116,10 @@ func (a *App) noteOnce(format string, list ...any) {
 	}
 }
 
-// RefuseEnvironment refuses the argument NAME or NAME: as a target, if it would be taken for a key or a namespace
+// RefuseEnvironment refuses the argument NAME, NAME: or NAME:KEY, if NAME would be taken for a key or a namespace
 // although an environment has that name. Under -n, or if the project has such a layer, it is no slip.
 func (a *App) RefuseEnvironment(arg string) error {
-	name, isNamespace := strings.CutSuffix(arg, ":")
+	name, key, isNamespace := strings.Cut(arg, ":")
 	isLayer := func(e project.Environment) bool { return slices.Contains(e.Namespaces, name) }
 	if !a.IsEnvironment(name) || isNamespace && slices.ContainsFunc(a.Settings.Environments(), isLayer) {
 		return nil
@@ -129,7 +129,18 @@ func (a *App) RefuseEnvironment(arg string) error {
 	if isNamespace {
 		other = "For a namespace of that name, give -n " + name + " too"
 	}
+	if key != "" {
+		return Usage(fmt.Sprintf("%s is an environment of the project: write -e %[1]s %s, or %s:%[2]s. %[4]s", name, key, e.Own(), other))
+	}
 	return Usage(fmt.Sprintf("%s is an environment of the project: for its last layer, write %s: with the colon. %s", name, e.Own(), other))
+}
+
+// RefuseEnvironmentAsNamespace is like RefuseEnvironment for an argument in which a name without a colon is a key.
+func (a *App) RefuseEnvironmentAsNamespace(arg string) error {
+	if !strings.Contains(arg, ":") {
+		return nil
+	}
+	return a.RefuseEnvironment(arg)
 }
 
 // NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces.

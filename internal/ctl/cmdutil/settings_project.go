@@ -78,12 +78,20 @@ func (p *projectSettings) CheckTemplate(name string) error {
 		name, other, cmp.Or(p.unaccepted, p.Project.Path, "no project"), filepath.Dir(other)))
 }
 
-// ProjectTemplate returns the path of the project's .env file, or "" if it has none.
+// inEffect returns the environment whose files the command uses. It is zero if a flag or a variable names the namespace.
+func (p *projectSettings) inEffect() project.Environment {
+	if p.Layers == nil {
+		return project.Environment{}
+	}
+	return p.selected
+}
+
+// ProjectTemplate returns the path of the .env file that the project has for this command, or "" if it has none.
 func (p *projectSettings) ProjectTemplate() (string, error) {
-	if p.unaccepted != "" && !p.explicit && p.Project.EnvFile != "" {
+	if p.unaccepted != "" && !p.explicit && p.Project.TemplateOf(p.selected) != "" {
 		return "", p.refuseToInherit("the template of " + p.Project.Path)
 	}
-	return p.Project.EnvPath()
+	return p.Project.EnvPath(p.inEffect())
 }
 
 // TemplateOf returns the first of a command's arguments, or else the project's .env file.
@@ -104,11 +112,7 @@ func (p *projectSettings) PersonalFile() (string, error) {
 	if p.unaccepted != "" { // This directory belongs to another project.
 		return "", nil
 	}
-	var inEffect project.Environment
-	if p.Layers != nil {
-		inEffect = p.selected
-	}
-	path, err := p.Project.PersonalPath(inEffect)
+	path, err := p.Project.PersonalPath(p.inEffect())
 	if err != nil || path == "" {
 		return "", err
 	}

@@ -40,9 +40,9 @@ this directory and below it then need no flag but -e.
 
 -e NAME -n A,B adds or changes an environment. Each of its secrets comes from
 the last namespace that has it, and writes go to the last one. The first
-environment is the default. --context and --personal-file apply to the
-environment of -e, or to all environments without -e. A new project file records
-the context in use, and the template .env.dsv if that exists.
+environment is the default. --context, --env-file and --personal-file apply to
+the environment of -e, or to all environments without -e. A new project file
+records the context in use, and the template .env.dsv if that exists.
 
 Without these flags, show the nearest project file and ask whether you accept
 it. Until you do, a file from somebody else has no effect, and commands below it
@@ -114,7 +114,7 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 		return f, err
 	}
 	s.personalFile = relativeTo(dir, s.personalFile)
-	f.EnvFile = cmp.Or(relativeTo(dir, s.envFile), f.EnvFile)
+	s.envFile = relativeTo(dir, s.envFile)
 	if name := s.app.Flags.EnvironmentFlag(); name != "" {
 		err = s.setEnvironment(&f.Settings, name)
 	} else {
@@ -126,12 +126,13 @@ func (s *setupRun) write(ctx context.Context, trust project.Trust, dir string) (
 	if err := f.Check(); err != nil {
 		return f, err
 	}
-	template, err := f.EnvPath()
+	changed, _ := f.Environments.Get(s.app.Flags.EnvironmentFlag())
+	template, err := f.EnvPath(changed)
 	if err != nil {
 		return f, err
 	}
 	if other := trust.OtherProject(dir, template); other != "" {
-		return f, cmdutil.Usage(f.EnvFile + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
+		return f, cmdutil.Usage(f.TemplateOf(changed) + " belongs to the project " + other + ", so it cannot be the template of " + f.Path)
 	}
 	if s.app.Flags.ContextFlag() != "" {
 		if _, err := contexts.For(s.app.Getenv).Choose(contexts.Request{Flag: s.app.Flags.ContextFlag()}); err != nil {
@@ -157,6 +158,7 @@ func relativeTo(dir, path string) string {
 // setShared saves the flags for the whole project.
 func (s *setupRun) setShared(settings *project.Settings) error {
 	settings.Context = cmp.Or(s.app.Flags.ContextFlag(), settings.Context)
+	settings.EnvFile = cmp.Or(s.envFile, settings.EnvFile)
 	settings.PersonalFile = cmp.Or(s.personalFile, settings.PersonalFile)
 	switch {
 	case s.app.Flags.Namespace == "":
@@ -174,6 +176,7 @@ func (s *setupRun) setEnvironment(settings *project.Settings, name string) error
 	e, exists := settings.Environments.Get(name)
 	e.Name = name
 	e.Context = cmp.Or(s.app.Flags.ContextFlag(), e.Context)
+	e.EnvFile = cmp.Or(s.envFile, e.EnvFile)
 	e.PersonalFile = cmp.Or(s.personalFile, e.PersonalFile)
 	if s.app.Flags.Namespace != "" {
 		e.Namespaces = s.app.Settings.Namespaces()
@@ -240,6 +243,9 @@ func (s *setupRun) rows(w io.Writer, f project.File) {
 		output.Row(w, "environment", text)
 		if e.Context != "" {
 			output.Row(w, "", "  context "+s.describeContext(e.Context))
+		}
+		if e.EnvFile != "" {
+			output.Row(w, "", "  env file "+e.EnvFile)
 		}
 		if e.PersonalFile != "" {
 			output.Row(w, "", "  personal file "+e.PersonalFile)

@@ -80,6 +80,9 @@ func (o *checkOptions) dryRun(ctx context.Context, a *cmdutil.App, c *client.Cli
 		}
 		return run.DryRun(ctx, c, note, e, o.allow, own)
 	}
+	if err := e.CheckEmptyLines(ctx, c, a.Note); err != nil {
+		return err
+	}
 	if err := try(a.Note); err != nil || !isOfProject {
 		return err
 	}
@@ -103,7 +106,8 @@ func (o *checkOptions) dryRun(ctx context.Context, a *cmdutil.App, c *client.Cli
 
 // open returns the file to check. In a named environment without a template, that has all secrets, as for dsvctl run.
 func (o *checkOptions) open(ctx context.Context, a *cmdutil.App, c *client.Client, list []string) (*resolve.File, error) {
-	if len(list) == 0 && a.Settings.Environment != "" && a.Settings.Project.EnvFile == "" {
+	template, err := a.Settings.ProjectTemplate()
+	if len(list) == 0 && a.Settings.Environment != "" && template == "" && err == nil {
 		e, err := o.NamespaceFile(ctx, a, c)
 		if err == nil && len(e.References()) == 0 {
 			err = o.NothingIn(a.Settings.Namespace)

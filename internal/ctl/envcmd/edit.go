@@ -102,6 +102,9 @@ without your settings. Any other editor may keep copies of its own.` + storingLa
 // open returns the file that an argument stands for. Any line that is added to it becomes a secret.
 func (o *editOptions) open(ctx context.Context, a *cmdutil.App, c *client.Client, arg string) (*resolve.File, error) {
 	if ns, ok := secretio.NamespaceForFile(arg); ok {
+		if err := a.RefuseEnvironment(arg); err != nil {
+			return nil, err
+		}
 		a.Settings.Namespace = ns
 		o.Fallbacks = nil
 		arg = ""

@@ -122,6 +122,9 @@ func (o *envRenderOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Cli
 // fetch reads all values, so that e.Lookup finds them. It stores nothing.
 func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, plan dotenv.Plan) error {
 	if e.Stores() {
+		if err := e.CheckEmptyLines(ctx, c, a.Note); err != nil {
+			return err
+		}
 		got, err := e.Resolve(ctx, c, a.Note, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
 		if err == nil {
 			err = e.CheckWrapped(ctx, c, e.Parsed.References(), got)
@@ -133,6 +136,9 @@ func (o *envRenderOptions) fetch(ctx context.Context, a *cmdutil.App, c *client.
 		return err
 	}
 	fetch := func(ctx context.Context) (resolve.Answer, error) {
+		if err := e.CheckEmptyLines(ctx, c, a.Note); err != nil {
+			return resolve.Answer{}, err
+		}
 		return e.FetchAnswer(ctx, c, a.Note, e.Parsed.References())
 	}
 	return file.Read(ctx, fetch, e.Restore)

@@ -19,8 +19,9 @@ import (
 // outside of its environments.
 type Environment struct {
 	Name         string   `yaml:"-" json:"name"`
-	Context      string   `yaml:"context,omitempty" json:"context,omitempty"` // "" for that of the project
-	Namespaces   []string `yaml:"namespaces,flow" json:"namespaces"`          // the layers; later ones win
+	Context      string   `yaml:"context,omitempty" json:"context,omitempty"`   // "" for that of the project
+	Namespaces   []string `yaml:"namespaces,flow" json:"namespaces"`            // the layers; later ones win
+	EnvFile      string   `yaml:"env_file,omitempty" json:"env_file,omitempty"` // "" for that of the project
 	PersonalFile string   `yaml:"personal_file,omitempty" json:"personal_file,omitempty"`
 }
 
@@ -45,6 +46,9 @@ func (e Environment) check() error {
 		if _, err := dsv.ParseNamespace(name); err != nil {
 			return fmt.Errorf("%.80q: %v", name, err)
 		}
+	}
+	if !isInside(e.EnvFile) {
+		return errors.New("the .env file must be a path inside the project's directory, like config/.env.dsv")
 	}
 	if !isInside(e.PersonalFile) || filepath.Base(e.PersonalFile) == "-" { // That name would stand for standard input.
 		return errors.New("the personal file must be a path inside the project's directory, like .env.personal")

@@ -55,12 +55,9 @@ type Settings struct {
 
 // Check refuses settings that a project file may not have.
 func (s Settings) Check() error {
-	shared := Environment{Context: s.Context, Namespaces: s.Namespaces, PersonalFile: s.PersonalFile}
+	shared := Environment{Context: s.Context, Namespaces: s.Namespaces, EnvFile: s.EnvFile, PersonalFile: s.PersonalFile}
 	if err := shared.check(); err != nil {
 		return err
-	}
-	if !isInside(s.EnvFile) {
-		return errors.New("the .env file must be a path inside the project's directory, like config/.env.dsv")
 	}
 	return s.Environments.check()
 }
@@ -131,13 +128,18 @@ func Read(path string) (File, error) {
 
 const heading = "# The settings of dsvctl for this project. They take effect once you have accepted them with: dsvctl setup\n"
 
-// Write saves the file.
+// Write saves the file. It keeps the comments and the order of the one that it replaces.
 func (f File) Write(ctx context.Context) error {
-	text, err := yamlfile.Marshal(f.Settings)
-	if err != nil {
+	old, err := textfile.ReadAtMost(f.Path, maxSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		old = []byte(heading)
+	} else if err != nil {
 		return err
 	}
-	text = append([]byte(heading), text...)
+	text, err := yamlfile.Rewrite(old, f.Settings, "environments")
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.Path, err)
+	}
 	if len(text) > maxSize {
 		return fmt.Errorf("%s would be larger than the %d KiB that a project file may have", f.Path, maxSize>>10)
 	}
@@ -152,8 +154,11 @@ func write(ctx context.Context, path string, text []byte, mode fs.FileMode) erro
 	return file.Commit(text)
 }
 
-// EnvPath returns the path of the project's .env file, or "" if it has none. No link may lead out of the project.
-func (f File) EnvPath() (string, error) { return f.pathOf(f.EnvFile) }
+// TemplateOf returns the name of an environment's .env file, or "" if it has none.
+func (s Settings) TemplateOf(e Environment) string { return cmp.Or(e.EnvFile, s.EnvFile) }
+
+// EnvPath returns the path of an environment's .env file, or "" if it has none. No link may lead out of the project.
+func (f File) EnvPath(e Environment) (string, error) { return f.pathOf(f.TemplateOf(e)) }
 
 // PersonalPath is like EnvPath for the personal file of an environment. It returns "" too if that file does not exist.
 func (f File) PersonalPath(e Environment) (string, error) {

@@ -59,3 +59,48 @@ func TestProjectsOfEarlierReleasesStayAccepted(t *testing.T) {
 		t.Errorf("the entry is %s, %v", got, err)
 	}
 }
+
+func TestWriteKeepsCommentsAndOrder(t *testing.T) {
+	const before = `# Ask the platform team.
+
+env_file: .env.dsv # the template
+# The first is the default.
+environments:
+  # for laptops
+  dev:
+    namespaces:
+      - shop/base # shared
+      - shop/old # to be renamed
+    context: dev
+context: main
+# The end.
+`
+	for _, text := range []string{before, "\ufeff" + strings.ReplaceAll(before, "\n", "\r\n")} {
+		f, err := readText(t, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Environments[0].Namespaces[1] = "shop/dev"
+		f.Environments = append(Environments{{Name: "test", Namespaces: []string{"shop/test"}}}, f.Environments...)
+		if err := f.Write(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if again, err := Read(f.Path); err != nil || !reflect.DeepEqual(again, f) {
+			t.Errorf("%+v is read back as %+v, %v", f, again, err)
+		}
+		written, _ := os.ReadFile(f.Path)
+		rest := string(written)
+		for _, part := range []string{
+			"# Ask the platform team.", "env_file: .env.dsv # the template", "# The first is the default.", "test:",
+			"# for laptops", "- shop/base # shared", "context: dev", "context: main", "# The end.",
+		} {
+			var found bool
+			if _, rest, found = strings.Cut(rest, part); !found {
+				t.Fatalf("%q is missing or out of order in:\n%s", part, written)
+			}
+		}
+		if !strings.Contains(string(written), "# to be renamed") {
+			t.Errorf("the comment of a removed layer is lost:\n%s", written)
+		}
+	}
+}

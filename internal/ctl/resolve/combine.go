@@ -50,12 +50,7 @@ func (e *File) Combine(later []*File, only []string) error {
 	files := append([]*File{e}, later...)
 	assigned := map[string]bool{}
 	for _, f := range files {
-		names := assignedIn(f.Parsed)
-		again := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !assigned[n] || !isAmong(n, only) })
-		if len(again) > 0 {
-			e.Overridden = append(e.Overridden, Overridden{f.Name, again})
-		}
-		maps.Copy(assigned, lists.Set(names))
+		maps.Copy(assigned, lists.Set(assignedIn(f.Parsed)))
 	}
 	where := strings.Join(lists.Map(files, func(f *File) string { return f.Name }), " or ")
 	faults := lists.FilterMap(only, func(n string) (dsv.Fault, bool) {
@@ -64,7 +59,11 @@ func (e *File) Combine(later []*File, only []string) error {
 	if len(faults) > 0 {
 		return dotenv.Refusal(e.Name, faults)
 	}
-	parsed := neededLines(files, only)
+	if len(only) > 0 {
+		assigned = lists.Set(only)
+	}
+	parsed := neededLines(lists.Map(files, func(f *File) *dotenv.File { return f.Parsed }), assigned)
+	e.Overridden = overriddenIn(files, parsed)
 	e.Parsed = parsed[0]
 	e.Only = only
 	offset := 0
@@ -76,7 +75,21 @@ func (e *File) Combine(later []*File, only []string) error {
 	return nil
 }
 
-func isAmong(name string, only []string) bool { return len(only) == 0 || slices.Contains(only, name) }
+// overriddenIn returns the variables that each file takes over. needed has the result of neededLines.
+func overriddenIn(files []*File, needed []*dotenv.File) (all []Overridden) {
+	earlier := map[string]bool{} // what the files so far set or use
+	for i, f := range files {
+		again := slices.DeleteFunc(assignedIn(needed[i]), func(name string) bool { return !earlier[name] })
+		if len(again) > 0 {
+			all = append(all, Overridden{f.Name, again})
+		}
+		maps.Copy(earlier, lists.Set(assignedIn(f.Parsed)))
+		for _, name := range assignedIn(needed[i]) {
+			maps.Copy(earlier, lists.Set(slices.Concat(f.Parsed.Uses(name), secretsUsedBy(f.Parsed, name))))
+		}
+	}
+	return all
+}
 
 // assignedIn returns the names that have a value in a file, sorted and each once.
 func assignedIn(f *dotenv.File) []string {
@@ -86,23 +99,57 @@ func assignedIn(f *dotenv.File) []string {
 }
 
 // neededLines returns each file with only the lines that give a wanted variable its value, or a part of it.
-func neededLines(files []*File, only []string) []*dotenv.File {
-	parsed := make([]*dotenv.File, len(files))
-	overridden := map[string]bool{}
-	usedLater := map[string]bool{}
-	for i, f := range slices.Backward(files) {
-		wanted := lists.FilterMap(f.Parsed.Assignments(), func(x dotenv.Assignment) (string, bool) {
-			return x.Name, usedLater[x.Name] || !overridden[x.Name] && isAmong(x.Name, only)
-		})
-		needed := f.Parsed.Needs(wanted)
-		parsed[i] = f.Parsed.Only(needed)
-		for _, name := range assignedIn(f.Parsed) {
-			overridden[name] = true
-			delete(usedLater, name)
+func neededLines(files []*dotenv.File, wanted map[string]bool) []*dotenv.File {
+	assigned := lists.Map(files, func(f *dotenv.File) map[string]bool { return lists.Set(assignedIn(f)) })
+	needed := lists.Map(files, func(*dotenv.File) map[string]bool { return map[string]bool{} })
+	var need func(name string, from, to int) // It takes the lines of the last file in [from, to) that sets the name.
+	need = func(name string, from, to int) {
+		i := to - 1
+		for i >= from && !assigned[i][name] {
+			i--
 		}
-		maps.Copy(usedLater, lists.Set(needed[len(wanted):]))
+		if i < from || needed[i][name] {
+			return
+		}
+		needed[i][name] = true
+		for _, used := range files[i].Uses(name) {
+			if used == name {
+				need(used, 0, i)
+			} else {
+				need(used, 0, len(files))
+			}
+		}
+		for _, used := range secretsUsedBy(files[i], name) {
+			need(used, i+1, len(files))
+		}
+	}
+	for name := range wanted {
+		need(name, 0, len(files))
+	}
+	parsed := make([]*dotenv.File, len(files))
+	for i, f := range files {
+		parsed[i] = f.Only(slices.Concat(slices.Collect(maps.Keys(needed[i])), inheritedIn(f)))
 	}
 	return parsed
+}
+
+// inheritedIn returns the names that a file has only without a value, and so takes from the environment.
+func inheritedIn(f *dotenv.File) []string {
+	assigned := lists.Set(assignedIn(f))
+	return lists.FilterMap(f.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, !assigned[x.Name] })
+}
+
+// secretsUsedBy returns the keys in the lines of a name for which [FollowsVariable] holds.
+func secretsUsedBy(f *dotenv.File, name string) []string {
+	return lists.FilterMap(f.ReferencesOf(name), func(r dotenv.Ref) (string, bool) {
+		return r.Key.String(), r.Key.String() != name && FollowsVariable(f, r)
+	})
+}
+
+// FollowsVariable reports whether a reference of f takes the value that a later file gives the variable of its name.
+// That holds for the environment's current secret, unless f means something else by the variable.
+func FollowsVariable(f *dotenv.File, r dotenv.Ref) bool {
+	return r.Kind == dotenv.Secret && r.ValueID() == r.Key.String() && !f.Repurposes(r.Key.String())
 }
 
 // Part is the template of a File, or one of the files that override it.

@@ -98,16 +98,10 @@ func inherited(name string) (string, bool) {
 
 // CheckFiles returns what run refuses in a file and its overlays, whatever their secrets are. It asks no node.
 func CheckFiles(e *resolve.File, allow []string) error {
-	anyValue := func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
-	earlier := map[string]bool{} // the variables of the parts so far
-	lookup := func(name string) (string, bool) {
-		if earlier[name] {
-			return "x", true
-		}
-		return inherited(name)
-	}
-	for _, part := range e.Parts() {
-		file := part.Parsed.WithVariables(anyValue, lookup)
+	anyValue := func(dotenv.Ref, *string) (dsv.Secret, bool) { return dsv.SecretOf([]byte("x")), true }
+	filled, _ := fillParts(e.Parts(), anyValue) // Whether the values settle depends on the real ones.
+	for i, part := range e.Parts() {
+		file := filled[i]
 		faults := slices.Concat(unallowedFaults(part.Parsed, e.Only, allow), file.UnexpandedFaults(), file.GluedReferences())
 		for _, r := range part.Parsed.References() {
 			if r.Kind != dotenv.Secret {
@@ -116,9 +110,6 @@ func CheckFiles(e *resolve.File, allow []string) error {
 		}
 		if len(faults) > 0 {
 			return part.Refuse(faults)
-		}
-		for name := range part.Parsed.PlainValues() {
-			earlier[name] = true
 		}
 	}
 	return nil
@@ -157,6 +148,9 @@ func Fetch(ctx context.Context, c *client.Client, note output.NoteFunc, e *resol
 	if err := check(e, allow); err != nil {
 		return resolve.Answer{}, err
 	}
+	if err := e.CheckEmptyLines(ctx, c, note); err != nil {
+		return resolve.Answer{}, err
+	}
 	return e.FetchAnswer(ctx, c, note, e.References())
 }
 
@@ -190,8 +184,11 @@ func unallowedFaults(f *dotenv.File, only, allow []string) []dsv.Fault {
 func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, error) {
 	defer e.Wipe()
 	files := map[string]string{}
-	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
+	lookup := func(r dotenv.Ref, override *string) (dsv.Secret, bool) {
 		value, ok := e.Lookup(r)
+		if override != nil {
+			value, ok = dotenv.Lookup(r.NS, r.At, map[string]dsv.Secret{r.ID(): dsv.SecretOf([]byte(*override))})(r)
+		}
 		if !r.AsFile {
 			return value, ok
 		}
@@ -200,21 +197,14 @@ func BuildInputs(note output.NoteFunc, e *resolve.File, dir string) (Inputs, err
 		return dsv.SecretOf([]byte(path)), ok
 	}
 	var variables []dotenv.Variable
-	earlier := map[string]string{} // the variables of the parts so far, including those that --only leaves out
-	for _, part := range e.Parts() {
-		file := part.Parsed.WithVariables(lookup, func(name string) (string, bool) {
-			if value, found := earlier[name]; found {
-				return value, true
-			}
-			return inherited(name)
-		})
-		own, err := variablesOf(note, part, file, e.Only)
+	filled, err := fillParts(e.Parts(), lookup)
+	if err != nil {
+		return Inputs{}, err
+	}
+	for i, part := range e.Parts() {
+		own, err := variablesOf(note, part, filled[i], e.Only)
 		if err != nil {
 			return Inputs{}, err
-		}
-		all, _ := file.Variables() // Only the faults of those that are passed on count.
-		for _, v := range all {
-			earlier[v.Name] = string(v.Value.Reveal())
 		}
 		replaced := lists.Set(lists.Map(own, func(v dotenv.Variable) string { return foldName(v.Name) }))
 		variables = slices.DeleteFunc(variables, func(v dotenv.Variable) bool { return replaced[foldName(v.Name)] })

@@ -46,10 +46,8 @@ values, and asks first when you copy a whole namespace at a terminal.`,
 		if o.missing && o.update {
 			return cmdutil.Usage("--missing keeps the values of the target, and --update replaces them: give one of the two")
 		}
-		if strings.HasSuffix(list[1], ":") {
-			if err := a.RefuseEnvironment(list[1]); err != nil {
-				return err
-			}
+		if err := a.RefuseEnvironmentAsNamespace(list[1]); err != nil {
+			return err
 		}
 		if a.IsEnvironment(list[0]) || a.IsEnvironment(list[1]) {
 			return o.promote(cmd, a, c, list[0], list[1])

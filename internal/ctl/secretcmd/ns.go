@@ -61,7 +61,7 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 	q.Register(a, cmd)
 	noDestroy := cmd.Flags().Bool("no-destroy", false, "lock it, so that no version is destroyed or purged; --no-destroy=false unlocks it")
 	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		ns, err := dsv.ParseNamespace(strings.Trim(cmdutil.BareNamespace(list[0]), "/"))
+		ns, err := namespaceArg(a, list[0])
 		if err != nil {
 			return err
 		}
@@ -95,6 +95,15 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 		}
 		return a.Print(l, func(w io.Writer) { limitRows(w, l.Limits, l.Effective) })
 	})
+}
+
+// namespaceArg reads an argument NS or NS:.
+func namespaceArg(a *cmdutil.App, arg string) (dsv.Namespace, error) {
+	name := strings.Trim(cmdutil.BareNamespace(arg), "/")
+	if err := a.RefuseEnvironment(name + ":"); err != nil {
+		return dsv.Namespace{}, err
+	}
+	return dsv.ParseNamespace(name)
 }
 
 // warnOfProtected warns if a list of a tree leaves out protected prefixes.

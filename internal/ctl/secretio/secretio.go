@@ -26,6 +26,9 @@ func ChangesSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, 
 func OnSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
 	cmd.ValidArgsFunction = lookup.CompleteKeys(a)
 	return a.Remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		if err := a.RefuseEnvironmentAsNamespace(list[0]); err != nil {
+			return err
+		}
 		p, err := a.Path(list[0])
 		if err != nil {
 			return err

@@ -43,6 +43,8 @@ type Assignment struct {
 	Line     int
 	NameOnly bool // NAME without =
 	Plain    bool // it has a value, and no reference in it
+	Empty    bool // it has a =, and nothing after it or between its quotes
+	Quoted   bool
 	SelfRef  bool // its whole value is one reference to its own name
 }
 
@@ -249,6 +251,7 @@ func (f *File) ReferenceCounts() map[string]int {
 func (f *File) Assignments() []Assignment {
 	return lists.Map(f.items, func(it *item) Assignment {
 		return Assignment{Name: it.name, Line: it.line, NameOnly: it.nameOnly, Plain: it.isPlain(),
+			Empty: it.isPlain() && it.value.from == it.value.to, Quoted: it.quote != 0,
 			SelfRef: (it.literal || it.isSingleRef()) && it.refs[0].Key.String() == it.name}
 	})
 }

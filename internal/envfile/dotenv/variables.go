@@ -23,11 +23,17 @@ const maxFilled = 4 << 20
 // from the lines above, or from getenv if f does not assign it. A value stays as it is written if one of its variables
 // is not set, or if its $ may be part of a password.
 func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) *File {
+	return f.WithOverrides(lookup, getenv, nil)
+}
+
+// WithOverrides is like WithVariables for a file of which a later one overrides variables. Their new values count
+// wherever the line of another name uses them.
+func (f *File) WithOverrides(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool), overrides map[string]string) *File {
 	out := f.withValues(lookup)
 	if len(out.faults) > 0 {
 		return out
 	}
-	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[string]int{}, maxFilled}
+	v := variables{f, getenv, overrides, map[string][]byte{}, map[string]Ref{}, map[string]int{}, maxFilled}
 	assigned := map[string]bool{}
 	for _, it := range out.items {
 		v.seen[it.name]++
@@ -89,6 +95,32 @@ func (f *File) Needs(names []string) []string {
 	return out
 }
 
+// Uses lists the variables that the lines of a name have in their own text.
+func (f *File) Uses(name string) (used []string) {
+	for _, it := range f.names[name] {
+		for _, m := range f.variables(it) {
+			used = append(used, string(m[1])+string(m[4]))
+		}
+	}
+	return used
+}
+
+// ReferencesOf lists the references in the lines of a name.
+func (f *File) ReferencesOf(name string) []Ref {
+	return slices.Concat(lists.Map(f.names[name], func(it *item) []Ref { return it.refs })...)
+}
+
+// Repurposes reports whether a line gives a name any other value than the secret of that name, as it is stored.
+func (f *File) Repurposes(name string) bool {
+	return slices.ContainsFunc(f.names[name], func(it *item) bool {
+		if !it.isSingleRef() {
+			return true
+		}
+		r := it.refs[0]
+		return r.ValueID() != name || r.Filter != "" || r.Encoded || r.AsFile
+	})
+}
+
 // variables returns the matches of wholeVariable for the variables of an item. It returns none if any of them could be
 // part of a password instead. ${NAME} is certainly a variable, and so is $NAME if the file assigns NAME and no letter
 // or digit precedes the $.
@@ -113,6 +145,7 @@ func (f *File) variables(it *item) [][][]byte {
 type variables struct {
 	*File
 	getenv func(string) (string, bool)
+	later  map[string]string // the overrides
 	above  map[string][]byte // the values of earlier lines; nil for a value that is not expanded
 	refs   map[string]Ref    // for those values that are a single secret
 	seen   map[string]int    // how many earlier lines have each name
@@ -156,12 +189,16 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 // :- is supported, since other readers know no other.
 func (v *variables) value(it *item, name, operator string, text []byte) (value []byte, ref Ref, ok bool) {
 	value, above := v.above[name]
+	override, isOverridden := v.later[name]
 	switch {
 	case operator != "" && (operator != ":-" || v.assigned(name+operator+string(text))): // ${my-var}, which a shell reads as "var"
 		if strings.HasSuffix(operator, "=") {
 			v.above[name] = nil // a shell assigns it, others do not
 		}
 		return nil, Ref{}, false
+	case isOverridden && name != it.name:
+		value = []byte(override)
+		ok = true
 	case above && (name == it.name || v.seen[name] == len(v.names[name])): // Otherwise readers disagree about which line is meant.
 		ref, ok = v.refs[name], value != nil
 	case v.assigned(name) && name != it.name:
