@@ -73,7 +73,7 @@ func TestAllScriptsEndToEnd(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
 		c, params := scriptCluster(t, "/")
 		names := "all_or_none dates encrypted environments examples fallback fields files find formats keepoverrides keeprunning layered layers " +
-			"manners metadata move personal project promote rename render rotate runfiles setfield slips spellings undo vault vaulthistory watch"
+			"manners metadata move own_template personal project promote recorded rename render rotate runfiles setfield slips spellings undo vault vaulthistory watch"
 		testscript.Run(t, endToEnd(c, params, scriptsIn("testdata/cluster/", names)))
 	})
 	// These share their namespaces, so each gets a cluster.

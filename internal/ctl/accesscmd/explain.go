@@ -28,6 +28,9 @@ func accessExplain(a *cmdutil.App) *cobra.Command {
 secret need not exist. Any token can ask about itself. To ask about another
 token, a binding or a role, it needs the observe right.
 
+In an environment, the answer is about the layer that the value comes from, and
+a right to write any layer counts.
+
 With --verb, the exit code is 4 unless the caller has all of those rights.`,
 		Example: `  dsvctl access explain shop/prod:DB_PASSWORD
   dsvctl access explain shop/prod:DB_PASSWORD --caller carl --verb read`,
@@ -44,7 +47,7 @@ With --verb, the exit code is 4 unless the caller has all of those rights.`,
 		if who.Token, err = callerID(cmd.Context(), c, who.Token); err != nil {
 			return err
 		}
-		rights, err := c.Explain(cmd.Context(), p, who)
+		rights, p, err := explainValue(cmd.Context(), a, c, p, who)
 		if err != nil {
 			return err
 		}

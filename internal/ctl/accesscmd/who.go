@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
@@ -36,6 +37,9 @@ create tokens that do.
 NS: asks about all secrets in and below a namespace. The note says if a rule
 reaches only a part of them.
 
+For an environment, the list also has those who can read the value in the layer
+that it comes from, and those who can write any layer.
+
 The secrets need not exist. It needs a token with the observe right.`,
 		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
 		ValidArgsFunction: lookup.CompleteKeys(a),
@@ -44,20 +48,26 @@ The secrets need not exist. It needs a token with the observe right.`,
 		if err != nil {
 			return err
 		}
-		all, answer, err := rightsTo(cmd.Context(), a, c, append(list, a.Flags.Namespace+":")[0])
+		all, answer, err := rightsTo(cmd.Context(), a, c, append(list, a.FlagNamespace()+":")[0])
 		if err != nil {
 			return err
 		}
 		if wanted != 0 {
-			all = slices.DeleteFunc(withVerbs(all, wanted), func(r dsv.Rights) bool { return !hasOneOf(r, verbNames) })
+			all = lists.FilterMap(all, func(r layerRights) (layerRights, bool) {
+				kept := withVerbs([]dsv.Rights{r.Rights}, wanted)
+				if len(kept) == 0 {
+					return r, false
+				}
+				return layerRights{kept[0], r.Layer}, hasOneOf(r.Rights, verbNames)
+			})
 		}
-		slices.SortStableFunc(all, func(x, y dsv.Rights) int { return cmp.Or(cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Name, y.Name)) })
-		answer["rights"] = all
+		slices.SortStableFunc(all, func(x, y layerRights) int { return cmp.Or(cmp.Compare(x.Kind, y.Kind), cmp.Compare(x.Name, y.Name)) })
+		answer["rights"] = append([]layerRights{}, all...)
 		return a.Print(answer, func(w io.Writer) {
 			output.Row(w, "WHO", "RIGHTS", "BY RULE", "NOTE")
 			for _, r := range all {
 				for _, e := range r.Rules {
-					output.Row(w, lookup.FormatSubject(r), verbsText(e), ruleText(e), whoNote(r, e))
+					output.Row(w, lookup.FormatSubject(r.Rights), verbsText(e), ruleText(e), whoNote(r, e))
 				}
 			}
 		})
@@ -68,25 +78,28 @@ The secrets need not exist. It needs a token with the observe right.`,
 }
 
 // rightsTo returns the rights to a secret or to NS:, and the field that names it in the result.
-func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]dsv.Rights, map[string]any, error) {
+func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]layerRights, map[string]any, error) {
+	if err := a.RefuseEnvironmentAsNamespace(name); err != nil {
+		return nil, nil, err
+	}
 	ns := cmdutil.BareNamespace(name)
 	switch {
 	case name == ":", strings.Contains(name, "/") && !strings.Contains(name, ":"):
 		return nil, nil, cmdutil.Usage("name a secret like shop/prod:KEY, or a namespace with its colon, like shop/prod:")
 	case ns != name:
-		all, err := rightsToTree(ctx, c, ns)
+		all, err := rightsToTree(ctx, a, c, ns)
 		return all, map[string]any{"namespace": ns}, err
 	}
 	p, err := a.Path(name)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, err := c.Who(ctx, p)
+	all, err := rightsToValue(ctx, a, c, p)
 	return all, map[string]any{"secret": p}, err
 }
 
-// rightsToTree computes the rights to a tree from the cluster's lists, since nodes answer only for one secret.
-func rightsToTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rights, error) {
+// rightsToTree computes the rights to a tree and to its layers from the cluster's lists, since nodes answer only for one secret.
+func rightsToTree(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]layerRights, error) {
 	tree := auth.Everything
 	if name != "/" {
 		ns, err := dsv.ParseNamespace(name)
@@ -99,7 +112,15 @@ func rightsToTree(ctx context.Context, c *client.Client, name string) ([]dsv.Rig
 	if err != nil {
 		return nil, err
 	}
-	return listing.WhoCanAccessTree(tree, time.Now()), nil
+	layers, err := lookup.LayersOutside(ctx, a, c, name)
+	if err != nil {
+		return nil, err
+	}
+	all := inLayer("", listing.WhoCanAccessTree(tree, time.Now()))
+	for _, layer := range layers {
+		all = append(all, inLayer(layer.String(), listing.WhoCanAccessTree(auth.PrefixOf(layer), time.Now()))...)
+	}
+	return withoutRepeats(all), nil
 }
 
 // hasOneOf reports whether somebody has or can give one of the named verbs, or all verbs of a named preset.
@@ -151,8 +172,11 @@ func claimTexts(r dsv.Rights) (texts []string) {
 	return texts
 }
 
-func whoNote(r dsv.Rights, e dsv.RuleEffect) string {
-	notes := claimTexts(r)
+func whoNote(r layerRights, e dsv.RuleEffect) string {
+	notes := claimTexts(r.Rights)
+	if r.Layer != "" {
+		notes = slices.Insert(notes, 0, "in the layer "+r.Layer)
+	}
 	if e.Detail != "" {
 		notes = append(notes, e.Detail)
 	}

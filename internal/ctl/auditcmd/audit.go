@@ -68,6 +68,9 @@ func auditOutcomes() []string {
 // auditFilter returns the filter for the flags, and for a secret if one is named. Only -n narrows it to a namespace:
 // a default namespace must not hide a part of the answer unnoticed.
 func auditFilter(a *cmdutil.App, flags auditFlags, secret string) (dsv.AuditFilter, error) {
+	if err := a.RefuseEnvironmentAsNamespace(secret); err != nil {
+		return dsv.AuditFilter{}, err
+	}
 	caller, err := auditCaller(flags.caller)
 	if err != nil {
 		return dsv.AuditFilter{}, err
@@ -135,7 +138,8 @@ func auditList(a *cmdutil.App) *cobra.Command {
 		Use: "list [[NS:]KEY | NS:]", Short: "List events, the newest first", Args: cmdutil.Args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
-The token needs the audit right.
+An environment includes the layers that its values come from. The token needs
+the audit right.
 
 ` + auditExitCodes + "\nIt is also 6 if --caller is not known.",
 		Example: `  dsvctl audit list team-a/app:DB_PASSWORD
@@ -153,19 +157,13 @@ The token needs the audit right.
 		if err := checkCaller(cmd.Context(), a, c, f.Caller); err != nil {
 			return err
 		}
-		all := dsv.AuditEvents{Events: []dsv.AuditEvent{}, Next: after}
-		for first := true; first || all.Next != "" && len(all.Events) < limit; first = false {
-			page, err := c.AuditEvents(cmd.Context(), f, all.Next, min(limit-len(all.Events), dsv.MaxList))
-			if err != nil {
-				return err
-			}
-			all.Events = append(all.Events, page.Events...)
-			all.Next = page.Next
-			if first {
-				all.AuditCoverage = page.AuditCoverage
-			} else {
-				all.AuditCoverage = joinCoverage(all.AuditCoverage, page.AuditCoverage)
-			}
+		q, err := newLayeredQuery(cmd.Context(), a, c, f)
+		if err != nil {
+			return err
+		}
+		all, err := q.events(cmd.Context(), after, limit)
+		if err != nil {
+			return err
 		}
 		err = a.Print(all, func(w io.Writer) { eventTable(w, all.Events) })
 		if len(all.Events) == 0 {
@@ -175,7 +173,7 @@ The token needs the audit right.
 		if all.Next != "" {
 			a.Note("for older events, raise --limit or add --after %s", all.Next)
 		}
-		return cmp.Or(err, incomplete)
+		return cmp.Or(err, incomplete, q.reportDenied())
 	})
 	flags.register(cmd)
 	cmd.Flags().IntVar(&limit, "limit", 50, "show at most this many events")

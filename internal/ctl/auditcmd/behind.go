@@ -103,6 +103,11 @@ func (o *behindOptions) run(cmd *cobra.Command, a *cmdutil.App, c *client.Client
 	if f.Since.After(time.Now()) {
 		return cmdutil.Usage("--since is in the future, so it would leave out every reader")
 	}
+	if f.Key != "" {
+		if _, err := layersOf(cmd.Context(), a, c, f); err != nil { // It names the layer in use.
+			return err
+		}
+	}
 	answer, err := o.await(cmd.Context(), a, c, f, deadline)
 	if err != nil {
 		return err
@@ -158,18 +163,25 @@ func awaitedIn(answer dsv.AuditReaders, err error) string {
 // ask returns the readers without those of --except.
 func (o *behindOptions) ask(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) (dsv.AuditReaders, error) {
 	answer, err := c.AuditReaders(ctx, f)
-	switch {
-	case err != nil:
+	if err != nil {
 		return answer, err
-	case answer.NoSecret && len(answer.Behind) == 0:
+	}
+	layers := layerSearch{a, c, f, &answer}
+	known, err := layers.knownLayers(ctx)
+	if err != nil {
+		return answer, err
+	}
+	isUnknown := func() bool { return answer.NoSecret && len(answer.Behind) == 0 }
+	if isUnknown() && len(known) == 0 {
 		return answer, noSecretError(f)
 	}
 	addDoubts(&answer)
 	o.leaveOut(&answer, f.Since)
-	layers := layerSearch{a, c, f, &answer}
 	switch {
-	case len(layers.knownUppers()) > 0:
-		err = layers.addKnown(ctx)
+	case len(known) > 0:
+		if err = layers.addKnown(ctx, known); err == nil && isUnknown() {
+			return answer, noSecretError(f)
+		}
 	case len(answer.Behind) == 0: // This search is long, and otherwise cannot change the verdict.
 		err = layers.addInferred(ctx)
 	}
@@ -248,9 +260,6 @@ func (o *behindOptions) reportVerdict(a *cmdutil.App, answer dsv.AuditReaders, f
 	o.warnOfMissingReads(a, answer, f)
 	if len(answer.Ended) > 0 {
 		a.Note("note: replicas whose logins have expired are not counted, since others have taken their place: %s", lookup.ReaderNames(answer.Ended))
-	}
-	if below := a.Settings.LayersBelow(f.Namespace); f.Key == "" && len(below) > 0 {
-		a.Note("note: secrets that come from a lower layer are left out: ask about %s: too", below[len(below)-1])
 	}
 	if !f.Since.IsZero() {
 		a.Note("note: a program that has not read since %s is left out", output.FormatTime(dsv.Time{Time: f.Since}))

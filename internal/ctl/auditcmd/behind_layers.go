@@ -9,18 +9,21 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/audit/readers"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
+	"github.com/dsvault/dsv/internal/ctl/resolve"
+	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
 // overridden is the state of a value that was read from a layer before a higher one got a secret with the same key.
 const overridden = "overridden"
 
-var errTooManyToInfer = errors.New("run this in the project's directory, or give --since: the cluster has too many reads to infer the layers")
+var errTooManyToInfer = errors.New("record the layers with dsvctl ns inherit, or give --since: the cluster has too many reads to infer the layers")
 
-// layerSearch adds to an answer those who still have a value from a lower layer that a selected secret now overrides.
-// Nodes know no layers, so none can list them.
+// layerSearch adds to an answer the readers of lower layers: those of the values that a selected environment inherits,
+// and those who still have a value that it now overrides.
 type layerSearch struct {
 	app    *cmdutil.App
 	client *client.Client
@@ -28,23 +31,47 @@ type layerSearch struct {
 	answer *dsv.AuditReaders
 }
 
-// knownUppers returns the selected namespaces that override others in the project.
-func (s layerSearch) knownUppers() []string {
-	layers := []string{s.filter.Namespace}
-	for _, e := range s.app.Settings.Project.Stacks() {
-		for _, ns := range e.Namespaces {
-			if s.filter.Key == "" && dsv.LiesUnder(ns, s.filter.Namespace) && !slices.Contains(layers, ns) {
-				layers = append(layers, ns)
-			}
+// knownLayers returns the selected environments of the cluster and the project that inherit from other namespaces.
+func (s layerSearch) knownLayers(ctx context.Context) (known []dsv.Inheritance, _ error) {
+	names := []string{s.filter.Namespace}
+	if s.filter.Key == "" {
+		recorded, err := s.client.Environments(ctx, dsv.EnvironmentsOptions{Below: s.filter.Namespace})
+		if code := dsv.CodeOf(err); err != nil && code != dsv.CodeDenied && code != dsv.CodeProtected {
+			return nil, err
+		}
+		names = append(names, lists.Map(recorded.Environments, func(e dsv.Inheritance) string { return e.Namespace.String() })...)
+		for _, e := range s.app.Settings.Project.Stacks() {
+			names = append(names, e.Namespaces...)
 		}
 	}
-	return slices.DeleteFunc(layers, func(ns string) bool { return len(s.app.Settings.LayersBelow(ns)) == 0 })
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		ns, err := dsv.ParseNamespace(name)
+		if err != nil || !s.selects(name) {
+			continue
+		}
+		inherits, err := s.app.Inherits(ctx, s.client, ns)
+		if err != nil {
+			return nil, err
+		}
+		if len(inherits) > 0 {
+			known = append(known, dsv.Inheritance{Namespace: ns, Inherits: inherits})
+		}
+	}
+	return known, nil
 }
 
-// addKnown searches the layers that the project names.
-func (s layerSearch) addKnown(ctx context.Context) error {
-	for _, upper := range s.knownUppers() {
-		for _, lower := range s.app.Settings.LayersBelow(upper) {
+// selects reports whether the filter covers a namespace.
+func (s layerSearch) selects(ns string) bool {
+	return ns == s.filter.Namespace || s.filter.Key == "" && (s.filter.Namespace == "" || dsv.LiesUnder(ns, s.filter.Namespace))
+}
+
+// addKnown searches the layers of the environments.
+func (s layerSearch) addKnown(ctx context.Context, known []dsv.Inheritance) error {
+	counted := map[dsv.Path]bool{}
+	for _, e := range known {
+		upper := e.Namespace.String()
+		for _, lower := range e.Inherits {
 			below, err := s.client.AuditReaders(ctx, dsv.AuditFilter{Namespace: lower.String(), Key: s.filter.Key, Since: s.filter.Since})
 			if err != nil {
 				return err
@@ -55,11 +82,51 @@ func (s layerSearch) addKnown(ctx context.Context) error {
 				return err
 			}
 			s.add(upper, hit)
-			if !below.NoSecret {
-				s.answer.Partial = s.answer.Partial || below.Partial
-				s.answer.AuditCoverage = joinCoverage(s.answer.AuditCoverage, below.AuditCoverage)
+			if below.NoSecret {
+				continue
+			}
+			s.answer.NoSecret = false
+			s.answer.Partial = s.answer.Partial || below.Partial
+			s.answer.AuditCoverage = joinCoverage(s.answer.AuditCoverage, below.AuditCoverage)
+			if !s.selects(lower.String()) {
+				if err := s.addInherited(ctx, e, lower, below, counted); err != nil {
+					return err
+				}
 			}
 		}
+	}
+	return nil
+}
+
+// addInherited adds the readers of those secrets of a lower layer that no later layer overrides, unless they are counted.
+func (s layerSearch) addInherited(ctx context.Context, e dsv.Inheritance, lower dsv.Namespace, below dsv.AuditReaders, counted map[dsv.Path]bool) error {
+	addDoubts(&below)
+	var keys []dsv.Key
+	for _, list := range readers.Lists(&below) {
+		*list = slices.DeleteFunc(*list, func(r dsv.AuditReader) bool { return r.Namespace != lower.String() })
+		keys = append(keys, secretio.KeysAmong(lists.Map(*list, func(r dsv.AuditReader) string { return r.Key }))...)
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	c, err := s.app.WithEndToEndToken().Client()
+	if err != nil {
+		return err
+	}
+	silent := func(string, ...any) {}
+	found, err := resolve.Options{Fallbacks: e.Inherits}.Locate(ctx, c, silent, e.Namespace, keys)
+	if err != nil && dsv.CodeOf(err) != dsv.CodeUnusedLayer {
+		return err
+	}
+	isLeftOut := map[string]bool{}
+	for key := range lists.Set(keys) {
+		path := dsv.Path{NS: lower, Key: key}
+		isOverridden := slices.Index(found.Layers, found.Keys[key].Layer) > slices.Index(found.Layers, lower)
+		isLeftOut[key.String()] = isOverridden || counted[path]
+		counted[path] = counted[path] || !isOverridden
+	}
+	for i, list := range readers.Lists(s.answer) {
+		*list = append(*list, slices.DeleteFunc(*readers.Lists(&below)[i], func(r dsv.AuditReader) bool { return isLeftOut[r.Key] })...)
 	}
 	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,7 +30,8 @@ func auditReaders(a *cmdutil.App) *cobra.Command {
 			return cmdutil.Args(1, 1)(cmd, list)
 		},
 		Long: `Show each caller who has read a version of a secret, also under its earlier
-names. NS: stands for all secrets in and below a namespace.
+names. NS: stands for all secrets in and below a namespace. An environment
+includes the layers that its values come from.
 
 Before you revoke an old key, --behind lists the callers and replicas whose last
 read was of a version that is no longer current. The exit code is then 0 if
@@ -57,9 +57,6 @@ or the token may audit only a part of the namespace.`,
 		if behind.enabled {
 			return behind.run(cmd, a, c, f)
 		}
-		if !strings.Contains(name, ":") {
-			a.NoteLowerLayers()
-		}
 		return listReads(cmd.Context(), a, c, f)
 	})
 	flags.registerTimes(cmd)
@@ -68,8 +65,12 @@ or the token may audit only a part of the namespace.`,
 }
 
 func listReads(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.AuditFilter) error {
-	found, err := c.AuditReads(ctx, f, dsv.AuditByCaller)
-	if err == nil && len(found.Reads) == 0 {
+	q, err := newLayeredQuery(ctx, a, c, f)
+	if err != nil {
+		return err
+	}
+	found, err := q.reads(ctx)
+	if err == nil && len(found.Reads) == 0 && len(q.filters) == 1 {
 		err = checkHasSecrets(ctx, c, f)
 	}
 	if err != nil {
@@ -79,13 +80,13 @@ func listReads(ctx context.Context, a *cmdutil.App, c *client.Client, f dsv.Audi
 	if err != nil {
 		return err
 	}
-	err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads, f.Key == "") })
+	err = a.Print(found, func(w io.Writer) { readersTable(w, found.Reads, f.Key == "" || len(q.filters) > 1) })
 	if len(found.Reads) == 0 && found.ReadsComplete {
 		a.Note("no read of %s is recorded", f.Namespace+":"+f.Key)
 	}
 	incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
 	partial := reportPartialRights(a, me, f)
-	return cmp.Or(err, incomplete, partial)
+	return cmp.Or(err, incomplete, partial, q.reportDenied())
 }
 
 func readersTable(w io.Writer, reads []dsv.AuditUse, ofNamespace bool) {

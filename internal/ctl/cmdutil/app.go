@@ -29,6 +29,8 @@ type App struct {
 	meter          *output.Meter
 	stepLog        *stepLog            // see ReportsSteps
 	warnOfLag      func(time.Duration) // nil unless the command reads with --consistency local
+	givenLayers    []dsv.Namespace     // see WithLayers
+	plain          []dsv.Namespace     // those that Effect has found to be in no environment
 	noted          []string            // see noteOnce
 	agentSuffix    string              // see Scanning
 

@@ -1,10 +1,13 @@
 package cmdutil
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -14,11 +17,8 @@ import (
 // StackOf returns the environment in which ns overrides other layers, or the zero Environment. It prefers the one that
 // the command has selected, and looks at the others in the same cluster too.
 func (p *projectSettings) StackOf(ns string) project.Environment {
-	if p.unaccepted != "" {
-		return project.Environment{}
-	}
-	for _, e := range append(project.Environments{p.selected}, p.Project.Stacks()...) {
-		if slices.Index(e.Namespaces, ns) > 0 && p.SharesCluster(e) {
+	for _, e := range p.stacksHere() {
+		if slices.Index(e.Namespaces, ns) > 0 {
 			return e
 		}
 	}
@@ -28,10 +28,17 @@ func (p *projectSettings) StackOf(ns string) project.Environment {
 // LayersBelow returns the namespaces that ns overrides in the project.
 func (p *projectSettings) LayersBelow(ns string) []dsv.Namespace {
 	layers := p.StackOf(ns).Namespaces
-	return lists.FilterMap(layers[:max(slices.Index(layers, ns), 0)], func(name string) (dsv.Namespace, bool) {
-		layer, err := dsv.ParseNamespace(name)
-		return layer, err == nil
-	})
+	return namespacesOf(layers[:max(slices.Index(layers, ns), 0)])
+}
+
+// stacksHere returns the project's environments in the cluster of the command, the selected one first.
+func (p *projectSettings) stacksHere() project.Environments {
+	if p.unaccepted != "" {
+		return nil
+	}
+	others := slices.DeleteFunc(slices.Clone(p.Project.Stacks()), func(e project.Environment) bool { return e.Name == p.selected.Name })
+	all := append(project.Environments{p.selected}, others...)
+	return slices.DeleteFunc(all, func(e project.Environment) bool { return !p.SharesCluster(e) })
 }
 
 // UsersOf returns the named environments of this cluster that have ns among their layers.
@@ -76,39 +83,6 @@ func (p *projectSettings) hintOfTemplate(e *dsv.Error) string {
 	return "check the names, or store what is missing: dsvctl secret put " + secret + "\nif a secret was deleted: dsvctl secret undelete " + secret
 }
 
-// NoteLowerLayers says that a command which has taken its namespace from a named environment looks in no other layer.
-func (a *App) NoteLowerLayers() {
-	if layers := a.Settings.Layers; a.Settings.Environment != "" && len(layers) > 1 {
-		last := len(layers) - 1
-		a.Note("note: this looks only in %s, and not in the lower layers (%s)", layers[last], strings.Join(layers[:last], ", "))
-	}
-}
-
-// AnnounceChange says if several environments of the project share a namespace. Every command that writes calls it before
-// it asks, writes or ends a dry run.
-func (a *App) AnnounceChange(ns string) {
-	if users := a.Settings.UsersOf(ns); len(users) > 1 {
-		a.noteOnce("note: %s is shared by the environments %s", ns, strings.Join(users, ", "))
-	}
-}
-
-// AnnounceTreeChange is AnnounceChange for all layers in and below a namespace. The tree "" has them all. It refuses a
-// tree with a layer in another cluster, which the change would seem to cover and yet not reach.
-func (a *App) AnnounceTreeChange(tree string) error {
-	for _, e := range a.Settings.Environments() {
-		for _, layer := range e.Namespaces {
-			if tree != "" && !dsv.LiesUnder(layer, tree) {
-				continue
-			}
-			if err := a.checkCluster(layer); err != nil {
-				return err
-			}
-			a.AnnounceChange(layer)
-		}
-	}
-	return nil
-}
-
 func (a *App) noteOnce(format string, list ...any) {
 	if text := fmt.Sprintf(format, list...); !slices.Contains(a.noted, text) {
 		a.noted = append(a.noted, text)
@@ -143,8 +117,8 @@ func (a *App) RefuseEnvironmentAsNamespace(arg string) error {
 	return a.RefuseEnvironment(arg)
 }
 
-// NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces.
-func (a *App) NoteDroppedLayers() {
+// NoteDroppedLayers says if -n leaves out layers that the project has below its namespaces, and the cluster has not.
+func (a *App) NoteDroppedLayers(ctx context.Context) {
 	s := &a.Settings
 	if !s.explicit || s.unaccepted != "" {
 		return
@@ -160,7 +134,7 @@ func (a *App) NoteDroppedLayers() {
 		return ns, ns != stack.Own() && !slices.Contains(given, ns)
 	})
 	switch {
-	case len(dropped) == 0:
+	case len(dropped) == 0 || a.isRecorded(ctx, own):
 	case stack.Name != "" && stack.Own() == own:
 		a.Note("note: this leaves out %s, which the environment %s has as a layer below %s: give -e %[2]s for all its layers",
 			strings.Join(dropped, ", "), stack.Name, own)
@@ -168,4 +142,21 @@ func (a *App) NoteDroppedLayers() {
 		a.Note("note: this leaves out %s, which the project has as a layer below %s: to include it, give -n %s",
 			strings.Join(dropped, ", "), stack.Own(), strings.Join(append(dropped, given...), ","))
 	}
+}
+
+// isRecorded reports whether a namespace is a recorded environment. It waits only briefly, since only a note depends on it.
+func (a *App) isRecorded(ctx context.Context, name string) bool {
+	ns, err := dsv.ParseNamespace(name)
+	if err != nil {
+		return false
+	}
+	c, err := a.WithStderr(io.Discard).Client()
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	record, _ := c.Inheritance(ctx, ns, nil)
+	return record.Recorded
 }

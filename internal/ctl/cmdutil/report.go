@@ -123,6 +123,8 @@ func hint(e *dsv.Error) string {
 		return "to give it a new value: dsvctl secret put " + secret + "\nto use the old one longer: dsvctl secret undelete " + secret + " --expires 30d"
 	case e.Code == dsv.CodeDeleted:
 		return "to read it again: dsvctl secret undelete " + secret + " --versions N"
+	case e.Code == dsv.CodeReadersLockedOut:
+		return "first give them the read right on every layer: dsvctl access who NS: shows their rules"
 	case e.Code == dsv.CodeCASRequired:
 		return "give --if-version to dsvctl secret put, with the version that dsvctl secret list shows"
 	case e.Code == dsv.CodeTooManyUndeletes:

@@ -38,19 +38,22 @@ func NewSetup(a *cmdutil.App) *cobra.Command {
 		Long: `Save settings in the project file .dsv.yaml, which you can commit. Commands in
 this directory and below it then need no flag but -e.
 
--e NAME -n A,B adds or changes an environment. Each of its secrets comes from
-the last namespace that has it, and writes go to the last one. The first
-environment is the default. --context, --env-file and --personal-file apply to
-the environment of -e, or to all environments without -e. A new project file
-records the context in use, and the template .env.dsv if that exists.
+-e NAME -n NS gives a short name to an environment, whose layers the cluster
+knows: see dsvctl ns inherit. The first one is the default. --context,
+--env-file and --personal-file apply to the environment of -e, or to all
+environments without -e. A new project file records the context in use, and the
+template .env.dsv if that exists.
+
+-n A,B keeps the layers in the project file, where only dsvctl sees them. If B
+has never had a secret, they are recorded in the cluster too.
 
 Without these flags, show the nearest project file and ask whether you accept
 it. Until you do, a file from somebody else has no effect, and commands below it
 need -n or NS:KEY. After a change of its settings, you must accept it again.`,
-		Example: `  dsvctl setup -e dev -n shop/base,shop/dev --personal-file .env.personal
-  dsvctl setup -e prod -n shop/base,shop/prod --context prod
+		Example: `  dsvctl setup -e dev -n shop/dev --personal-file .env.personal
+  dsvctl setup -e prod -n shop/prod --context prod
   dsvctl run -e prod -- npm start`,
-		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd.Context()) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return s.run(cmd) },
 	}
 	cmd.Flags().StringVar(&s.envFile, "env-file", "", "the template that dsvctl run and dsvctl env use by default")
 	cmd.Flags().StringVar(&s.personalFile, "personal-file", "", "a .env file outside of git, in which a developer overrides variables for dsvctl run")
@@ -59,7 +62,8 @@ need -n or NS:KEY. After a change of its settings, you must accept it again.`,
 	return cmd
 }
 
-func (s *setupRun) run(ctx context.Context) error {
+func (s *setupRun) run(cmd *cobra.Command) error {
+	ctx := cmd.Context()
 	if len(s.app.Flags.Addr) > 0 || s.app.Flags.CA != "" || s.app.Flags.TokenFile != "" {
 		return cmdutil.Usage("a project file cannot hold an address, CA or token: save these with dsvctl context add, and give --context")
 	}
@@ -92,6 +96,9 @@ func (s *setupRun) run(ctx context.Context) error {
 		return err
 	}
 	if err := trust.Accept(ctx, f); err != nil {
+		return err
+	}
+	if err := recordNewEnvironment(cmd, s.app); err != nil {
 		return err
 	}
 	if names := f.PersonalFiles(); len(names) > 0 && (s.personalFile != "" || !hasSettings) {
@@ -183,7 +190,7 @@ func (s *setupRun) setEnvironment(settings *project.Settings, name string) error
 	}
 	switch {
 	case len(e.Namespaces) == 0:
-		return cmdutil.Usage("a new environment needs its namespaces: give -n, like -n shop/base,shop/" + name)
+		return cmdutil.Usage("a new environment needs its namespaces: give -n, like -n shop/" + name)
 	case !exists && slices.Equal(e.Namespaces, settings.Namespaces):
 		settings.Namespaces = nil
 		settings.Environments = slices.Insert(settings.Environments, 0, e)

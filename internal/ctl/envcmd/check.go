@@ -38,7 +38,7 @@ would refuse with any value: a secret that is missing, NODE_OPTIONS and the like
 without --allow, an unset ${VARIABLE}, or an enc().
 
 --strict also reads the values, to check their fields, their sizes, and whether
-they are safe inside a longer value. It warns of empty values, and fails if a
+they are safe inside a longer value. It warns of empty values, and fails if any
 layer has never had a secret.` + projectHelp + layersHelp + `
 
 Exit codes: 0 no fault was found; 1 the file has an error; 3 a secret or layer is
@@ -132,7 +132,7 @@ func printReferences(a *cmdutil.App, e *resolve.File, answers []dsv.Reference) e
 	for i, answer := range answers {
 		r := row{Reference: answer}
 		isMissing := dsv.Code(answer.State) == dsv.CodeNotFound || answer.State == dsv.RefDefault
-		if len(e.Fallbacks) > 0 && refs[i].NS.IsZero() && !isMissing {
+		if len(e.Layers()) > 1 && refs[i].NS.IsZero() && !isMissing {
 			r.Layer = e.LayerOf(refs[i].Key).String()
 		}
 		rows = append(rows, r)
@@ -140,7 +140,7 @@ func printReferences(a *cmdutil.App, e *resolve.File, answers []dsv.Reference) e
 	secretio.NotePersonal(a, lists.Map(e.Parsed.Assignments(), func(x dotenv.Assignment) string { return x.Name })...)
 	return a.Print(map[string]any{"references": rows}, func(out io.Writer) {
 		line := func(layer string, cells ...string) {
-			if len(e.Fallbacks) > 0 {
+			if len(e.Layers()) > 1 {
 				cells = append(cells, layer)
 			}
 			output.Row(out, cells...)

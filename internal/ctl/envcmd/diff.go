@@ -107,7 +107,7 @@ type diffSide struct {
 // sideValues are the variables of a side.
 type sideValues struct {
 	values map[string]dsv.Secret
-	layers map[string]string // where each comes from, in a named environment with several layers
+	layers map[string]string // where each comes from, in a named or recorded environment with several layers
 	missed []dsv.Fault       // as for [envplan.Values]
 }
 
@@ -196,7 +196,10 @@ func (side diffSide) read(ctx context.Context, at cmdutil.Instant, mayMiss func(
 		got.values, got.missed, err = envplan.Values(ctx, side.client, a.Note, side.file, mayMiss)
 		got.layers = secretio.OriginsOf(side.file)
 	}
-	if a.Settings.Environment == "" || len(a.Settings.Layers) < 2 || side.file == nil && len(side.fallbacks) == 0 {
+	own := cmp.Or(side.ns, a.Settings.Namespace)
+	inherits := slices.ContainsFunc(slices.Collect(maps.Values(got.layers)), func(layer string) bool { return layer != own })
+	isGiven := len(side.fallbacks) > 0 || side.file != nil && len(side.file.Fallbacks) > 0
+	if isGiven && a.Settings.Environment == "" || !isGiven && !inherits {
 		got.layers = nil
 	}
 	return got, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/textfile"
@@ -54,7 +55,10 @@ without your settings. Any other editor may keep copies of its own.` + storingLa
 		if err != nil {
 			return err
 		}
-		secretio.NoteOrigins(a, secretio.OriginsOf(e))
+		ed.Approve = func(ctx context.Context, e *resolve.File, values map[dsv.Key]dsv.Secret, isShown func(dsv.Key) bool) error {
+			return checkOverrides(ctx, a, c, e, values, isShown, "dsvctl secret put overrides it")
+		}
+		secretio.NoteOrigins(a, &o.ReadOptions, secretio.OriginsOf(e))
 		a.Waiting.Stop()
 		a.Credentials(c).Withhold(nil)
 		run.SurviveSignals() // The folder must be removed in any case.

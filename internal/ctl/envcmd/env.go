@@ -18,7 +18,7 @@ Without FILE, the command takes the project's template: see dsvctl setup.`
 
 const layersHelp = `
 
-In an environment of a project, or with -n A,B, each secret comes from the last
-layer that has it.`
+In an environment, each secret comes from the last layer that has it: see
+dsvctl ns inherit.`
 
 const storingLayersHelp = layersHelp + " Writes always go to the last layer."

@@ -211,7 +211,7 @@ func (o *envRenderOptions) render(
 			return err
 		}
 	}
-	secretio.NoteOrigins(a, secretio.OriginsOf(e))
+	secretio.NoteOrigins(a, &o.ReadOptions, secretio.OriginsOf(e))
 	noteRenderedLines(a, e, rendered, to)
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.Getenv("GITHUB_ACTIONS") == "true" {
 		maskResolved(a, e)

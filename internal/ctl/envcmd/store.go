@@ -3,12 +3,15 @@ package envcmd
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/envplan"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
@@ -70,7 +73,13 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 	if err := cmp.Or(a.Settings.CheckTemplate(s.template.Out), a.Settings.CheckNotPersonal(e.Name)); err != nil {
 		return err
 	}
-	a.AnnounceChange(e.NS.String())
+	values := map[dsv.Key]dsv.Secret{}
+	for _, st := range plan.Stores {
+		values[st.Key] = st.Value
+	}
+	if err := checkOverrides(ctx, a, c, e, values, func(dsv.Key) bool { return s.update }, "--update overrides it"); err != nil {
+		return err
+	}
 	if !s.update || !s.question.IsTyped() {
 		return nil
 	}
@@ -79,6 +88,32 @@ func (s *storeOptions) approve(ctx context.Context, a *cmdutil.App, c *client.Cl
 		return err
 	}
 	return s.question.Ask(e.NS.String(), "this replaces %d values in %s of %s: %s", len(replaced), e.NS, a.ClusterName(), strings.Join(replaced, ", "))
+}
+
+// checkOverrides names the values that will hide those of lower layers. It refuses one that differs, unless isMeant allows it.
+func checkOverrides(
+	ctx context.Context, a *cmdutil.App, c *client.Client, e *resolve.File, values map[dsv.Key]dsv.Secret, isMeant func(dsv.Key) bool, advice string,
+) error {
+	paths := lists.Map(slices.Collect(maps.Keys(values)), func(key dsv.Key) dsv.Path { return dsv.Path{NS: e.NS, Key: key} })
+	overrides, err := secretio.FindOverrides(ctx, a.WithLayers(e.Fallbacks, e.NS), c, paths...)
+	if err != nil {
+		return err
+	}
+	unmeant := maps.Clone(overrides)
+	maps.DeleteFunc(unmeant, func(p dsv.Path, _ secretio.Override) bool { return isMeant(p.Key) })
+	equal, err := unmeant.Equal(ctx, c, func(p dsv.Path) dsv.Secret { return values[p.Key] })
+	if err != nil {
+		return err
+	}
+	faults := lists.FilterMap(unmeant.Paths(), func(p dsv.Path) (dsv.Fault, bool) {
+		_, isEqual := equal[p]
+		return unmeant[p].Fault(p, "to keep it, write secret("+p.Key.String()+"); "+advice), !isEqual
+	})
+	if len(faults) > 0 {
+		return dotenv.Refusal(e.Name, faults)
+	}
+	overrides.Note(a, "overrides")
+	return nil
 }
 
 // printWrites prints the result for -o json and yaml. Otherwise the notes have shown it.

@@ -22,6 +22,9 @@ type Edit struct {
 	Text    []byte          // what the editor opens: the file, with the value of each NAME=secret(NAME)
 	Written []resolve.Write // what Save has stored
 
+	// Approve is called before values are stored. isShown reports whether the editor has shown the old value of a key.
+	Approve func(ctx context.Context, e *resolve.File, values map[dsv.Key]dsv.Secret, isShown func(dsv.Key) bool) error
+
 	planner Planner
 	c       *client.Client
 	old     *resolve.File
@@ -137,6 +140,13 @@ const changedMeanwhileDetail = "was changed by somebody else meanwhile: if you s
 // store writes ops unless one of their secrets has changed.
 // After such a conflict, the next attempt accepts that secret as it was at the offset now.
 func (ed *Edit) store(ctx context.Context, e *resolve.File, ops []dsv.Op, now dsv.Position) error {
+	values := map[dsv.Key]dsv.Secret{}
+	for _, op := range ops {
+		values[op.Key] = op.Value
+	}
+	if err := ed.Approve(ctx, e, values, func(key dsv.Key) bool { return ed.ownReference(key.String()) != nil }); err != nil {
+		return err
+	}
 	err := preflight.Batch(ctx, ed.c, ed.planner.Note, e.NS, preflight.OpsIfUnchanged(ed.since, ops))
 	if dsv.CodeOf(err) != dsv.CodeVersionMismatch || dsv.AsError(err).Index > len(ops) {
 		return err
@@ -157,7 +167,7 @@ func (ed *Edit) unchanged(plan dotenv.Plan) map[dsv.Key]bool {
 }
 
 // reportStored prints what happened to each secret. before is the answer for e from before ops were written.
-func (ed *Edit) reportStored(ctx context.Context, e *resolve.File, ops []dsv.Op, before dsv.Env) {
+func (ed *Edit) reportStored(e *resolve.File, ops []dsv.Op, before dsv.Env) {
 	for _, op := range ops {
 		ed.planner.Note("%sd %s:%s", op.Kind, e.NS, op.Key)
 	}
@@ -165,7 +175,7 @@ func (ed *Edit) reportStored(ctx context.Context, e *resolve.File, ops []dsv.Op,
 		w.Version = 0 // That is the number of the replaced version.
 		return w, !e.Unchanged[w.Key]
 	})
-	e.ReportEffects(ctx, ed.c, ed.planner.Note, ed.Written)
+	e.ReportRecreated(ed.planner.Note, ed.Written)
 	for _, name := range ed.opened {
 		if _, kept := e.Parsed.PlainValues()[name]; !kept {
 			key, _ := dsv.ParseKey(name) // It was parsed before, in a secret().
@@ -231,7 +241,7 @@ func (ed *Edit) Save(ctx context.Context, text []byte, commit func(*outfile.File
 			return err
 		}
 	}
-	ed.reportStored(ctx, e, ops, now)
+	ed.reportStored(e, ops, now)
 	if file == nil {
 		ReportCutOff(ed.planner.Note, plan.Template)
 		return nil

@@ -96,7 +96,6 @@ func (o scanOptions) parse(a *cmdutil.App, list []string) (namespaces, inputs []
 		if err := a.Settings.CheckNamespace(a.Settings.Namespace); err != nil {
 			return nil, nil, err
 		}
-		a.NoteDroppedLayers()
 		namespaces = a.Settings.Namespaces()
 	}
 	if len(namespaces) == 0 || slices.Contains(namespaces, "") {
@@ -132,10 +131,24 @@ func isNoFolder(name string) bool {
 // In a named environment, so may the earlier ones. Overridden values are read too, since other environments use them.
 func (o scanOptions) prepare(ctx context.Context, a *cmdutil.App, c *client.Client, namespaces []string) (*Scan, error) {
 	areLayers := slices.Equal(namespaces, a.Settings.Layers)
+	if slices.Equal(namespaces, a.Settings.Namespaces()) {
+		a.NoteDroppedLayers(ctx)
+	}
+	isRecorded := false
+	if len(namespaces) == 1 {
+		layers, err := new(secretio.ReadOptions).LayersOf(ctx, a, c, namespaces[0])
+		if err != nil {
+			return nil, err
+		}
+		if isRecorded = len(layers) > 1; isRecorded {
+			namespaces = layers
+			areLayers = true
+		}
+	}
 	reader := Reader{Client: c, Except: o.except}
 	var all []migrate.Listed
 	for i, ns := range namespaces {
-		reader.AllowEmpty = areLayers && (len(all) > 0 || a.Settings.Environment != "" && i < len(namespaces)-1)
+		reader.AllowEmpty = areLayers && (len(all) > 0 || (isRecorded || a.Settings.Environment != "") && i < len(namespaces)-1)
 		listed, err := reader.list(ctx, strings.Trim(ns, "/"), o.recursive, o.old)
 		if err != nil {
 			return nil, err

@@ -91,7 +91,7 @@ func (all Environments) check() error {
 			return fmt.Errorf("%.80q is not a valid environment name: use up to 63 letters, digits and . _ -, and begin with a letter or digit", e.Name)
 		}
 		if len(e.Namespaces) == 0 {
-			return fmt.Errorf("the environment %s has no namespaces: give it some, like [shop/base, shop/%[1]s]", e.Name)
+			return fmt.Errorf("the environment %s has no namespaces: give it some, like [shop/%[1]s]", e.Name)
 		}
 		if err := e.check(); err != nil {
 			return fmt.Errorf("in the environment %s: %w", e.Name, err)

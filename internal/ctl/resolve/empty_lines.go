@@ -3,6 +3,7 @@ package resolve
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -18,9 +19,8 @@ func (e *File) CheckEmptyLines(ctx context.Context, c *client.Client, note outpu
 	if len(keys) == 0 {
 		return nil
 	}
-	scope := Scope{Options: e.Options}
-	var err error
-	if scope.NS, err = e.Namespace(); err != nil {
+	ns, err := e.Namespace()
+	if err != nil {
 		return nil // A file needs no namespace if its references name theirs.
 	}
 	me, err := c.WhoAmI(ctx) // A read that is refused would stand in the audit log after every run.
@@ -28,21 +28,20 @@ func (e *File) CheckEmptyLines(ctx context.Context, c *client.Client, note outpu
 		return err
 	}
 	caller := auth.CallerWith(me.Rules)
-	var readable []dsv.Key
-	for _, key := range keys {
-		if caller.Allow(auth.Read, scope.NS, key) == nil {
-			readable = append(readable, key)
-		}
+	readable := slices.DeleteFunc(keys, func(key dsv.Key) bool { return caller.Allow(auth.Read, ns, key) != nil })
+	if len(readable) == 0 {
+		return nil
 	}
-	found, err := scope.Locate(ctx, c, readable)
-	if err != nil {
+	silent := func(string, ...any) {} // The read of the references gives the same notes.
+	found, err := e.Locate(ctx, c, silent, ns, readable)
+	if code := dsv.CodeOf(err); err != nil && code != dsv.CodeDenied && code != dsv.CodeUnusedLayer {
 		return err
 	}
 	var faults []dsv.Fault
 	for _, key := range readable {
 		line := lines[key.String()]
-		switch at := found[key]; {
-		case at.State.State != dsv.RefFound:
+		switch at := found.Keys[key]; {
+		case !at.HasValue():
 		case line.Quoted:
 			note("note: line %d: %s is empty, so the value of %s:%[2]s is not used", line.Line, key, at.Layer)
 		default:

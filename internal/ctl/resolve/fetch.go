@@ -25,18 +25,30 @@ func (s *Scope) Fetch(
 	if err := dotenv.CheckLimits(refs); err != nil {
 		return dsv.Env{}, err
 	}
-	if err := s.findLayers(ctx, c, note, refs); err != nil {
-		return dsv.Env{}, err
-	}
-	if err := s.findRotated(ctx, c, note, refs); err != nil {
-		return dsv.Env{}, err
-	}
-	refs = lists.Map(refs, s.withLayer)
-	q.Text, q.At, q.Consistency, q.Update = dotenv.ReferencesOnly(refs), s.At, s.Consistency, s.Update
+	written := refs
+	q.At, q.Consistency, q.Update = s.At, s.Consistency, s.Update
 	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op {
 		return dsv.Op{Key: st.Key, Value: st.Value, IfVersion: s.previewed[st.Key]}
 	})
-	got, err := preflight.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
+	var got dsv.Env
+	var err error
+	for attempt := 1; ; attempt++ {
+		if err := s.findVersions(ctx, c, note, written); err != nil {
+			return dsv.Env{}, err
+		}
+		refs = lists.Map(written, s.withLayer)
+		q.Text = dotenv.ReferencesOnly(refs)
+		got, err = preflight.Env(ctx, c, note, cmp.Or(s.NS, refs[0].NS), q)
+		if err != nil || len(q.Values) > 0 || len(got.References) != len(refs) || !s.isTorn(written, got.References) {
+			break
+		}
+		for _, r := range got.References {
+			r.Value.Wipe()
+		}
+		if attempt == MaxAttempts {
+			return dsv.Env{}, ErrChanged
+		}
+	}
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):
 		return dsv.Env{}, ErrOtherFile
@@ -61,22 +73,7 @@ func (s *Scope) Fetch(
 	if q.Answer == dsv.AnswerValues {
 		got.Faults = append(got.Faults, dotenv.SelectFields(refs, s.NS, s.At, s.known)...)
 	}
-	for i, answer := range got.References {
-		if r := refs[i]; answer.State == dsv.RefDefault || len(got.Faults) == 0 && s.lacksField(r) {
-			ns := cmp.Or(r.NS, s.NS)
-			r.NS = dsv.Namespace{}
-			if !s.At.IsZero() {
-				if err := CheckNoneLost(Override{Path: dsv.Path{NS: ns, Key: r.Key}, Gone: answer.Gone, MovedTo: answer.MovedTo}); err != nil {
-					return got, err
-				}
-			}
-			why := ""
-			if answer.Gone != "" {
-				why = " (it " + answer.Gone.Phrase(answer.MovedTo) + ")"
-			}
-			note("note: %s: %s does not exist in %s%s, so its default is used", s.describeLine(r.Line), r.ValueID(), ns, why)
-		}
-	}
+	got.Faults = append(got.Faults, s.checkDefaults(note, written, got)...)
 	if len(got.Faults) > 0 {
 		return got, s.Refuse(got.Faults)
 	}
@@ -85,6 +82,43 @@ func (s *Scope) Fetch(
 	}
 	return got, nil
 }
+
+// findVersions decides which secret, and for a rotated one which version, each reference stands for.
+func (s *Scope) findVersions(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
+	if err := s.findLayers(ctx, c, note, refs); err != nil {
+		return err
+	}
+	if err := s.findRotated(ctx, c, note, refs); err != nil {
+		return err
+	}
+	return s.checkLocated(refs)
+}
+
+// checkDefaults names the references that take their defaults. It returns a fault for each whose secret was lost
+// otherwise than by a delete.
+func (s *Scope) checkDefaults(note output.NoteFunc, refs []dotenv.Ref, got dsv.Env) (faults []dsv.Fault) {
+	for i, answer := range got.References {
+		r := refs[i]
+		if answer.State != dsv.RefDefault && (len(got.Faults) > 0 || !s.lacksField(s.withLayer(r))) {
+			continue
+		}
+		if loss := s.lossOf(r, answer); loss != "" {
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeDestroyed, Detail: "does not take its default: " + loss})
+			continue
+		}
+		ns := s.pathOf(r).NS
+		r.NS = dsv.Namespace{}
+		note("note: %s: %s does not exist in %s, so its default is used", s.describeLine(r.Line), r.ValueID(), ns)
+	}
+	return faults
+}
+
+// MaxAttempts bounds how often secrets are looked up again because they have changed before they were read.
+const MaxAttempts = 20
+
+// ErrChanged says that secrets have changed between their lookup and their read.
+var ErrChanged = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch,
+	"others keep changing these secrets, so they cannot be read as of one moment: try again, or choose fewer")
 
 // ErrOtherFile says that an answer does not have one row for each reference that was asked for.
 var ErrOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")

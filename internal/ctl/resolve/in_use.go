@@ -27,20 +27,19 @@ func (s *Scope) Sources(refs []dotenv.Ref) Sources {
 }
 
 // checkInUse refuses a read that lacks a secret of InUse because that secret was moved, purged or destroyed.
-// Nobody notices when a watcher falls through to an earlier layer or a default, so only a delete, or a move into that
-// layer, may cause that.
+// Nobody notices when a watcher goes on without a variable, so only a delete, or a move into another layer, may cause that.
 // In a generated template, a secret of the first layer has nothing to fall through to, so a purge or a destroy
 // removes it as a delete does.
 func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.Ref) error {
 	var faults []dsv.Fault
 	for ns, keys := range s.lost(refs) {
-		states, err := s.statesIn(ctx, c, ns, keys)
+		states, err := s.StatesIn(ctx, c, ns, keys)
 		if err != nil {
 			return err
 		}
 		for i, state := range states {
 			path := dsv.Path{NS: ns, Key: keys[i]}
-			if (Override{Path: path, Gone: state.Gone, MovedTo: state.MovedTo}).isMovedTo(s.keyLayers[path.Key]) {
+			if state.Gone == dsv.GoneMoved && state.MovedTo == (dsv.Path{NS: s.LayerOf(path.Key), Key: path.Key}).String() {
 				continue
 			}
 			if fault, found := s.faultOfLost(path, state); found {
@@ -58,10 +57,13 @@ func (s *Scope) checkInUse(ctx context.Context, c *client.Client, refs []dotenv.
 // lost returns the secrets of InUse that give no value any more, although no later layer overrides them.
 func (s *Scope) lost(refs []dotenv.Ref) map[dsv.Namespace][]dsv.Key {
 	now := s.Sources(refs)
-	layers := s.layers()
+	layers := s.Layers()
 	lost := map[dsv.Namespace][]dsv.Key{}
 	for reference, before := range s.InUse {
 		source, found := now[reference]
+		if reference.NS.IsZero() && !slices.Contains(layers, before.NS) { // The environment no longer inherits from there.
+			continue
+		}
 		if !found || slices.Index(layers, source.NS) < slices.Index(layers, before.NS) {
 			lost[before.NS] = append(lost[before.NS], before.Key)
 		}
@@ -70,7 +72,7 @@ func (s *Scope) lost(refs []dotenv.Ref) map[dsv.Namespace][]dsv.Key {
 }
 
 func (s *Scope) faultOfLost(path dsv.Path, state dsv.Reference) (dsv.Fault, bool) {
-	overridesNothing := s.Generated && path.NS == s.layers()[0]
+	overridesNothing := s.Generated && path.NS == s.Layers()[0]
 	switch {
 	case state.State == dsv.RefFound && slices.Contains(s.absent, path.String()):
 		return dsv.Fault{Name: path.String(), Code: dsv.CodeVersionMismatch, Detail: "has changed while it was read, and is read again"}, true

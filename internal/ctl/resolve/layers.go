@@ -7,154 +7,140 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
-// layers returns the namespaces of references that name none. Later ones win.
-func (s *Scope) layers() []dsv.Namespace { return append(slices.Clip(s.Fallbacks), s.NS) }
-
-// Location says where the search for a key has ended.
-type Location struct {
-	Layer     dsv.Namespace // the last layer that has the key, or zero
-	State     dsv.Reference // of the key in that layer
-	Overrides []Override    // the later layers, the last one first
-}
-
-// Locate finds the last layer that has each key, and reads no value. Only a secret that does not exist falls through
-// to an earlier layer: one that has expired or may not be read, for example, ends the search.
-func (s *Scope) Locate(ctx context.Context, c *client.Client, keys []dsv.Key) (map[dsv.Key]Location, error) {
-	found := map[dsv.Key]Location{}
-	sought := lists.FilterMap(keys, func(key dsv.Key) (dsv.Key, bool) {
-		_, isRepeated := found[key]
-		found[key] = Location{}
-		return key, !isRepeated
-	})
-	for _, ns := range slices.Backward(s.layers()) {
-		if len(sought) == 0 {
-			break
-		}
-		states, err := s.statesIn(ctx, c, ns, sought)
-		if err != nil {
-			return found, err
-		}
-		arrivals, err := s.arrivalsIn(ctx, c, ns, sought)
-		if err != nil {
-			return found, err
-		}
-		var missing []dsv.Key
-		for i, key := range sought {
-			at := found[key]
-			arrival, hasArrived := arrivals[key]
-			switch {
-			case dsv.Code(states[i].State) == dsv.CodeNotFound:
-				missing = append(missing, key)
-				at.Overrides = append(at.Overrides, Override{Path: dsv.Path{NS: ns, Key: key}, Gone: states[i].Gone, MovedTo: states[i].MovedTo})
-			case hasArrived && !slices.ContainsFunc(at.Overrides, func(o Override) bool { return o.isMovedTo(ns) }):
-				missing = append(missing, key)
-				at.Overrides = append(at.Overrides, arrival)
-			default:
-				at.Layer = ns
-				at.State = states[i]
-			}
-			found[key] = at
-		}
-		sought = missing
+// Layers returns the namespaces of references that name none, as the last read has found them. Later ones win.
+func (s *Scope) Layers() []dsv.Namespace {
+	if s.layers != nil {
+		return s.layers
 	}
-	return found, nil
+	return append(slices.Clip(s.Fallbacks), s.NS)
 }
 
-// findLayers decides from which layer each reference without a namespace is read.
-func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) error {
-	if len(s.Fallbacks) == 0 && !s.isPinned() {
+func (s *Scope) isPinned() bool { return s.Pinned && !s.At.IsZero() }
+
+// findLayers asks from which layer each reference without a namespace is read.
+func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.NoteFunc, refs []dotenv.Ref) (err error) {
+	stored := lists.Set(lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
+	sought := slices.DeleteFunc(slices.Clone(refs), func(r dotenv.Ref) bool {
+		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
+		return !r.NS.IsZero() || r.Kind != dotenv.Secret || getsValue
+	})
+	s.keyLayers = map[dsv.Key]dsv.Namespace{}
+	s.located = nil
+	if len(sought) == 0 {
 		return nil
 	}
-	s.keyLayers = map[dsv.Key]dsv.Namespace{}
-	stored := lists.Set(lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) { return r.Key, r.Kind != dotenv.Secret }))
-	sought := lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Key, bool) {
-		getsValue := stored[r.Key] && !s.Unchanged[r.Key] // The last layer is about to have it.
-		return r.Key, r.NS.IsZero() && r.Kind == dotenv.Secret && !getsValue
-	})
-	found, err := s.Locate(ctx, c, sought)
-	var refusal error // It is returned only at the end, so that absent is complete.
-	gives := map[dsv.Namespace]bool{}
-	for _, key := range sought {
-		at := found[key]
-		delete(found, key)
+	layers, err := s.LayersOf(ctx, c, s.NS)
+	if err != nil {
+		return err
+	}
+	if s.layers = layers; len(layers) == 1 && !s.isPinned() {
+		return nil
+	}
+	keys := lists.Map(sought, func(r dotenv.Ref) dsv.Key { return r.Key })
+	found, err := s.Locate(ctx, c, note, s.NS, keys)
+	if dsv.CodeOf(err) == dsv.CodeUnusedLayer && len(stored) > 0 { // This is the first write to the last layer.
+		below := s.Options
+		below.Fallbacks = layers[:len(layers)-2]
+		found, err = below.Locate(ctx, c, note, layers[len(layers)-2], keys)
+		found.Layers = layers
+	}
+	if err != nil {
+		return err
+	}
+	s.layers = found.Layers
+	s.located = found.Keys
+	s.Unused = found.Unused
+	for _, key := range keys {
+		at := found.Keys[key]
 		s.addAbsent(key, at)
-		gives[at.Layer] = true
 		if !at.Layer.IsZero() && at.Layer != s.NS {
-			refusal = cmp.Or(refusal, CheckFallThrough(note, at.Overrides, at.Layer, s.At))
 			s.keyLayers[key] = at.Layer
 		}
-		if at.Layer.IsZero() && !s.At.IsZero() {
-			refusal = cmp.Or(refusal, CheckNoneLost(at.Overrides...), checkNoneArrived(at.Overrides))
+	}
+	return nil
+}
+
+// checkLocated refuses the references that no layer may give, unless the read of their secrets will say why.
+func (s *Scope) checkLocated(refs []dotenv.Ref) error {
+	faults := lists.FilterMap(refs, func(r dotenv.Ref) (dsv.Fault, bool) {
+		at := s.located[r.Key]
+		at.Fault.Line = r.Line
+		isRefused := at.IsLost()
+		if !s.At.IsZero() { // The time does not count for a rotated secret, or for one with a version.
+			isRefused = at.Fault.Code != "" && followsTime(s.withLayer(r))
 		}
+		return at.Fault, isRefused && r.NS.IsZero() && r.Kind == dotenv.Secret
+	})
+	if len(faults) > 0 {
+		return s.Refuse(faults)
 	}
-	s.warnOfUnchecked(note, gives)
-	if err == nil && len(sought) > 0 && len(stored) == 0 && len(s.Fallbacks) > 0 {
-		s.checkIdleLayers(ctx, c, note, gives)
-	}
-	return cmp.Or(err, refusal)
+	return nil
 }
 
 // addAbsent records the layers in which a key gives no value.
 func (s *Scope) addAbsent(key dsv.Key, at Location) {
-	layers := lists.Map(at.Overrides, func(o Override) dsv.Namespace { return o.Path.NS })
-	if !at.Layer.IsZero() && at.State.State != dsv.RefFound {
-		layers = append(layers, at.Layer)
-	}
-	for _, ns := range layers {
+	for _, ns := range slices.Backward(s.layers) {
+		if ns == at.Layer && at.HasValue() {
+			return
+		}
 		s.absent = append(s.absent, dotenv.Ref{Kind: dotenv.Secret, Key: key}.In(ns, s.At).ID())
-	}
-}
-
-// checkIdleLayers names the layers that give no value and may be misspelt, and sets Unused.
-func (s *Scope) checkIdleLayers(ctx context.Context, c *client.Client, note output.NoteFunc, gives map[dsv.Namespace]bool) {
-	s.Unused = nil
-	for _, ns := range s.layers() {
-		if gives[ns] {
-			continue
-		}
-		isUnused, isKnown := IsUnused(ctx, c, ns, s.Consistency)
-		switch {
-		case !isKnown:
-			note("note: no secret comes from %s. Without the list right there, dsvctl cannot check whether the name is misspelt", ns)
-		case isUnused && s.Generated:
-			note(UnusedWarning, ns)
-		case isUnused:
-			note("WARNING: no secret of %s comes from %s, which has never had one: check the namespace", s.Name, ns)
-		}
-		if isUnused {
-			s.Unused = append(s.Unused, ns)
+		if ns == at.Layer {
+			return
 		}
 	}
 }
 
-// UnusedWarning is the format of the warning for a layer of which [IsUnused] is true.
-const UnusedWarning = "WARNING: there is no secret in %s, and there never was: check the namespace"
-
-// IsUnused reports whether a namespace has never had a secret, not even one that was purged or moved away. That is not
-// known if the caller may not list all of it, or if the cluster does not answer.
-func IsUnused(ctx context.Context, c *client.Client, ns dsv.Namespace, consistency dsv.Consistency) (isUnused, isKnown bool) {
-	me, err := c.WhoAmI(ctx) // A list that is refused would stand in the audit log after every run.
-	if err != nil || auth.CallerWith(me.Rules).AllowNamespace(auth.List, ns) != nil {
-		return false, false
+// isTorn reports whether a secret has changed between findLayers and its read, so that the values of several layers
+// may not belong together. refs are as they are written.
+func (s *Scope) isTorn(refs []dotenv.Ref, answers []dsv.Reference) bool {
+	for i, answer := range answers {
+		r := refs[i]
+		at, isLocated := s.located[r.Key]
+		isCurrent := r.NS.IsZero() && followsTime(r) && r.Back == 0 && s.At.IsZero()
+		if isLocated && isCurrent && at.HasValue() && answer.State == dsv.RefFound && answer.Version != at.Secret.Version {
+			return true
+		}
 	}
-	page, err := c.List(ctx, ns, &dsv.ListOptions{Limit: 1, Deleted: true, SyncMarks: true, Consistency: consistency})
-	return err == nil && len(page.Names) == 0 && page.Next == "", err == nil
+	return false
 }
 
-// statesIn returns the state of each key in a namespace. It reads no value.
-func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) (states []dsv.Reference, _ error) {
+// lossOf says how the secret of a reference that takes its default was lost, or returns "" if it was deleted or has
+// never existed.
+func (s *Scope) lossOf(r dotenv.Ref, answer dsv.Reference) string {
+	path := s.pathOf(r)
+	if at, isLocated := s.located[r.Key]; isLocated && r.NS.IsZero() && at.Layer.IsZero() {
+		path.NS = at.Missing.Layer
+		answer.Gone = at.Missing.Gone
+		answer.MovedTo = at.Missing.MovedTo
+	}
+	switch {
+	case answer.Gone == "" || r.Back > 0 || r.Version > 0:
+		return ""
+	case !s.At.IsZero():
+		return LostSince(path, answer.Gone, answer.MovedTo).Detail
+	}
+	return path.String() + " " + answer.Gone.Phrase(answer.MovedTo) + ". Give it a value. To use the default, delete it after that"
+}
+
+// LostSince returns the error for a read at an earlier time, of a name that had a value then and has lost it since.
+func LostSince(path dsv.Path, gone dsv.Gone, movedTo string) *dsv.Error {
+	return dsv.E(dsv.KindGone, dsv.CodeDestroyed,
+		path.String()+" had a value at that time, but it "+gone.Phrase(movedTo)+" since: give a later time, or leave that key out")
+}
+
+// StatesIn returns the state of each key in one namespace, whatever that inherits. It reads no value.
+func (o Options) StatesIn(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) (states []dsv.Reference, _ error) {
 	for part := range slices.Chunk(keys, dotenv.MaxSecret) {
 		refs := make([]dotenv.Ref, len(part))
 		for i, key := range part {
-			refs[i] = dotenv.Ref{Kind: dotenv.Secret, Line: i + 1, Key: key}
+			refs[i] = dotenv.Ref{Kind: dotenv.Secret, Line: i + 1, NS: ns, Key: key}
 		}
-		q := dsv.EnvRequest{Text: dotenv.ReferencesOnly(refs), Answer: dsv.AnswerNothing, DryRun: true, At: s.At, Consistency: s.Consistency}
+		q := dsv.EnvRequest{Text: dotenv.ReferencesOnly(refs), Answer: dsv.AnswerNothing, DryRun: true, At: o.At, Consistency: o.Consistency}
 		got, err := c.Env(ctx, ns, q, nil)
 		if err != nil {
 			return nil, err
@@ -170,7 +156,7 @@ func (s *Scope) statesIn(ctx context.Context, c *client.Client, ns dsv.Namespace
 // LayerOf returns the layer from which the last read has taken a key.
 func (s *Scope) LayerOf(key dsv.Key) dsv.Namespace { return cmp.Or(s.keyLayers[key], s.NS) }
 
-// withLayer returns r as it is read: with the namespace of the fallback layer that its secret comes from, if it comes
+// withLayer returns r as it is read: with the namespace of the lower layer that its secret comes from, if it comes
 // from one, and with the version that a rotation demands.
 func (s *Scope) withLayer(r dotenv.Ref) dotenv.Ref {
 	if r.NS.IsZero() && r.Kind == dotenv.Secret {

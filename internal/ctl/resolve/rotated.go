@@ -78,14 +78,14 @@ func (s *Scope) changedSince(ctx context.Context, c *client.Client, asked []rela
 	for _, a := range asked {
 		byNamespace[a.path.NS] = append(byNamespace[a.path.NS], a.path.Key)
 	}
-	present := Scope{Options: Options{Consistency: s.Consistency}}
+	present := Options{Consistency: s.Consistency}
 	changed := map[dsv.Path]change{}
 	for ns, keys := range byNamespace {
-		then, err := s.statesIn(ctx, c, ns, keys)
+		then, err := s.StatesIn(ctx, c, ns, keys)
 		if err != nil {
 			return nil, err
 		}
-		now, err := present.statesIn(ctx, c, ns, keys)
+		now, err := present.StatesIn(ctx, c, ns, keys)
 		if err != nil {
 			return nil, err
 		}

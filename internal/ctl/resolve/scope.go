@@ -17,7 +17,7 @@ import (
 type Options struct {
 	Namespace   func() (dsv.Namespace, error) // for references that name none; it is called only if there is one
 	Check       func(dsv.Namespace) error     // if set, it may refuse a namespace that a reference names
-	Fallbacks   []dsv.Namespace               // for keys that the namespace lacks; later ones win
+	Fallbacks   []dsv.Namespace               // its lower layers, of which later ones win; nil for those that it has recorded
 	At          time.Time                     // zero for now
 	Consistency dsv.Consistency
 	Update      bool // an enc() may give a secret a new version
@@ -39,13 +39,14 @@ type Scope struct {
 
 	WithMarks bool // also find out which values are marked as no secret; see [Scope.Mark]
 
-	// Unused has the layers that the last read has found never to have had a secret.
+	// Unused has the lower layers that the last read has found never to have had a secret.
 	Unused []dsv.Namespace
 
 	overlays  []overlay                      // see [File.Combine]
 	rotated   map[relativeVersion]uint64     // see findRotated
-	keyLayers map[dsv.Key]dsv.Namespace      // of the keys that come from a fallback
-	unchecked []dsv.Namespace                // see warnOfUnchecked
+	layers    []dsv.Namespace                // see [Scope.Layers]
+	located   map[dsv.Key]Location           // see findLayers
+	keyLayers map[dsv.Key]dsv.Namespace      // of the keys that come from a lower layer
 	known     map[string]dsv.Secret          // values that were read or are to be stored; see dotenv.Lookup
 	marks     map[string]match.NotSecretMark // as in Answer
 
@@ -75,17 +76,24 @@ func (s *Scope) Lookup(r dotenv.Ref) (dsv.Secret, bool) {
 	return dotenv.Lookup(s.NS, s.At, s.known)(s.withLayer(r))
 }
 
-// Namespaces lists the namespaces in which a change can affect refs.
-func (s *Scope) Namespaces(refs []dotenv.Ref) []dsv.Namespace {
-	namespaces := map[dsv.Namespace]bool{}
+// Watched says where a change can affect some references.
+type Watched struct {
+	Environment dsv.Namespace   // zero if all references name their namespace
+	Inherits    []dsv.Namespace // as in dsv.EnvironmentOptions
+	Named       []dsv.Namespace
+}
+
+// Watched returns where a change can affect refs.
+func (s *Scope) Watched(refs []dotenv.Ref) (w Watched) {
 	for _, r := range refs {
-		namespaces[r.NS] = true
+		if r.NS.IsZero() {
+			w.Environment = s.NS
+			w.Inherits = s.Fallbacks
+		} else if !slices.Contains(w.Named, r.NS) {
+			w.Named = append(w.Named, r.NS)
+		}
 	}
-	for _, ns := range s.layers() {
-		namespaces[ns] = namespaces[ns] || namespaces[dsv.Namespace{}]
-	}
-	maps.DeleteFunc(namespaces, func(ns dsv.Namespace, used bool) bool { return ns.IsZero() || !used })
-	return slices.Collect(maps.Keys(namespaces))
+	return w
 }
 
 // Secrets lists the secrets that refs may stand for, in any layer.
@@ -93,7 +101,7 @@ func (s *Scope) Secrets(refs []dotenv.Ref) (paths []dsv.Path) {
 	for _, r := range refs {
 		namespaces := []dsv.Namespace{r.NS}
 		if r.NS.IsZero() {
-			namespaces = s.layers()
+			namespaces = s.Layers()
 		}
 		for _, ns := range namespaces {
 			paths = append(paths, dsv.Path{NS: ns, Key: r.Key})

@@ -64,45 +64,15 @@ func (e *File) Store(ctx context.Context, c *client.Client, note output.NoteFunc
 		})
 	}
 	writes := e.Writes(got)
-	e.ReportEffects(ctx, c, note, writes)
+	e.ReportRecreated(note, writes)
 	return writes, nil
 }
 
-// ReportEffects names the writes that recreate a purged or moved name, and those that override an earlier layer.
-func (s *Scope) ReportEffects(ctx context.Context, c *client.Client, note output.NoteFunc, writes []Write) {
+// ReportRecreated names the writes that recreate a purged or moved name.
+func (s *Scope) ReportRecreated(note output.NoteFunc, writes []Write) {
 	for _, w := range writes {
 		if w.Gone == dsv.GonePurged || w.Gone == dsv.GoneMoved {
 			note("WARNING: %s:%s %s, and this creates it again", s.NS, w.Key, w.Gone.Phrase(w.MovedTo))
 		}
 	}
-	keys := lists.FilterMap(writes, func(w Write) (dsv.Key, bool) { return w.Key, w.State != dsv.RefSame })
-	s.ReportOverrides(ctx, c, note, keys, "overrides")
-}
-
-// ReportOverrides names those of the written keys that an earlier layer has too, and returns their layers. verb is
-// "overrides", or "would override" for a plan. It reads no value.
-func (s *Scope) ReportOverrides(ctx context.Context, c *client.Client, note output.NoteFunc, keys []dsv.Key, verb string) map[dsv.Key]dsv.Namespace {
-	layers := slices.DeleteFunc(slices.Clone(s.Fallbacks), func(ns dsv.Namespace) bool { return ns == s.NS })
-	if len(layers) == 0 {
-		return nil
-	}
-	last := len(layers) - 1
-	below := Scope{Options: Options{Fallbacks: layers[:last], At: s.At, Consistency: s.Consistency}, NS: layers[last]}
-	found, err := below.Locate(ctx, c, keys)
-	if err != nil {
-		note("note: the new values may override some of %s, which could not be read: %v", below.NS, err)
-		return nil
-	}
-	overridden := map[dsv.Key]dsv.Namespace{}
-	for _, key := range keys {
-		switch at := found[key]; {
-		case at.Layer.IsZero():
-		case dsv.Code(at.State.State) == dsv.CodeDenied:
-			note("note: %s:%s may override a value of %s, which you may not read", s.NS, key, at.Layer)
-		default:
-			note("note: %s:%s %s the value of %s, which stays as it is", s.NS, key, verb, at.Layer)
-			overridden[key] = at.Layer
-		}
-	}
-	return overridden
 }

@@ -43,7 +43,9 @@ has the steps, and docs/reference/rotation.md the keys of the file.`,
 		}
 		for _, e := range entries {
 			if !o.Check {
-				a.AnnounceChange(e.Secret.NS.String())
+				if err := a.AnnounceChange(cmd.Context(), c, e.Secret.NS); err != nil {
+					return err
+				}
 			}
 		}
 		var err error

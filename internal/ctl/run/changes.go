@@ -76,10 +76,12 @@ func oneLine(name string) string { return strings.ReplaceAll(output.Sanitize(nam
 
 // Watcher follows the changes of a namespace. Call Start, and then Each.
 type Watcher struct {
-	Client    *client.Client
-	Namespace dsv.Namespace // with Below, the zero one stands for all
-	Below     bool
-	Note      output.NoteFunc
+	Client        *client.Client
+	Namespace     dsv.Namespace // with Below, the zero one stands for all
+	Below         bool
+	Inherits      []dsv.Namespace // without Below, as in dsv.EnvironmentOptions
+	IsEnvironment bool            // without Below: the changes of its layers count too
+	Note          output.NoteFunc
 	// OnHidden is called, only with Below, whenever the set of protected prefixes that the watch leaves out has changed.
 	OnHidden func(view preflight.Protection, tree string)
 
@@ -91,7 +93,7 @@ type Watcher struct {
 
 // Start sets the point from which changes are reported.
 func (w *Watcher) Start(ctx context.Context) error {
-	if !w.Below { // A right to a namespace below this one is not enough.
+	if !w.Below && !w.IsEnvironment { // A right to a namespace below this one is not enough.
 		if _, err := w.Client.Watch(ctx, w.Namespace, "", nil); err != nil {
 			return err
 		}
@@ -112,7 +114,7 @@ func (w *Watcher) Each(ctx context.Context, handle func(Change) error) error {
 		case ctx.Err() != nil:
 			return nil
 		case err == nil:
-		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid:
+		case kind == dsv.KindDenied, kind == dsv.KindUnauthenticated, kind == dsv.KindInvalid, dsv.CodeOf(err) == dsv.CodeOtherLayers:
 			return err
 		case kind == dsv.KindGone && !missed:
 			w.cursor = ""
@@ -162,6 +164,9 @@ func (w *Watcher) findHidden(ctx context.Context) error {
 
 // poll makes one request. After an error, the next one asks for the same changes.
 func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
+	if w.IsEnvironment {
+		return w.pollEnvironment(ctx)
+	}
 	got, err := w.Client.WatchTree(ctx, w.Namespace.String(), w.cursor)
 	if err != nil {
 		return nil, err
@@ -169,6 +174,19 @@ func (w *Watcher) poll(ctx context.Context) ([]Change, error) {
 	w.cursor = got.Cursor
 	isUnwanted := func(n dsv.Name) bool { return !w.Below && n.Namespace != w.Namespace.String() }
 	return changesOf(slices.DeleteFunc(got.Changes, isUnwanted))
+}
+
+func (w *Watcher) pollEnvironment(ctx context.Context) ([]Change, error) {
+	got, err := w.Client.WatchEnvironment(ctx, w.Namespace, w.Inherits, w.cursor)
+	if err != nil {
+		return nil, err
+	}
+	w.cursor = got.Cursor
+	changes, err := changesOf(got.Changes)
+	if got.Reset {
+		changes = append(changes, Change{Time: dsv.Time{Time: time.Now()}, Event: Missed, Namespace: w.Namespace.String()})
+	}
+	return changes, err
 }
 
 func changesOf(names []dsv.Name) (changes []Change, _ error) {

@@ -10,9 +10,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/ctl/fallback"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/resolve"
 )
 
 // RetryInterval is how often --watch retries what has failed.
@@ -36,17 +38,46 @@ type Follower[T any] struct {
 	lastErr error  // of the last read
 }
 
-// Start watches the namespaces, and sends each result of Read that differs from the previous one.
-// It runs until stop is called, even after ctx is done, because a program may outlive Ctrl-C.
-func (f *Follower[T]) Start(ctx context.Context, c *client.Client, namespaces []dsv.Namespace) (_ <-chan T, stop func(), _ error) {
-	offsets := map[dsv.Namespace]*dsv.Changes{}
-	unreachable := f.Fallback.InUse()
-	for _, ns := range namespaces {
-		offsets[ns] = nil
-		if unreachable {
-			continue
+// watchFunc waits for changes. Its first call, and the one after an error, only set the point from which it reports them.
+type watchFunc func(context.Context) (mayHaveChanged bool, _ error)
+
+func watchOfNamespace(c *client.Client, ns dsv.Namespace) watchFunc {
+	var from *dsv.Changes
+	return func(ctx context.Context) (bool, error) {
+		isFirst := from == nil
+		got, err := c.Watch(ctx, ns, "", from)
+		if from = &got; err != nil {
+			from = nil
 		}
-		got, err := c.Watch(ctx, ns, "", nil)
+		return isFirst || len(got.Changes) > 0, err
+	}
+}
+
+func watchOfEnvironment(c *client.Client, ns dsv.Namespace, inherits []dsv.Namespace) watchFunc {
+	var cursor string
+	return func(ctx context.Context) (bool, error) {
+		isFirst := cursor == ""
+		got, err := c.WatchEnvironment(ctx, ns, inherits, cursor)
+		if cursor = got.Cursor; err != nil {
+			cursor = ""
+		}
+		return isFirst || got.Reset || len(got.Changes) > 0, err
+	}
+}
+
+// Start watches the secrets, and sends each result of Read that differs from the previous one.
+// It runs until stop is called, even after ctx is done, because a program may outlive Ctrl-C.
+func (f *Follower[T]) Start(ctx context.Context, c *client.Client, watched resolve.Watched) (_ <-chan T, stop func(), _ error) {
+	watches := lists.Map(watched.Named, func(ns dsv.Namespace) watchFunc { return watchOfNamespace(c, ns) })
+	if !watched.Environment.IsZero() {
+		watches = append(watches, watchOfEnvironment(c, watched.Environment, watched.Inherits))
+	}
+	unreachable := f.Fallback.InUse()
+	for _, watch := range watches {
+		if unreachable {
+			break
+		}
+		_, err := watch(ctx)
 		if unreachable = f.Fallback != nil && fallback.IsOutage(err); unreachable {
 			continue
 		}
@@ -56,7 +87,6 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, namespaces []
 		if err != nil {
 			return nil, nil, err
 		}
-		offsets[ns] = &got
 	}
 	covered := newCoverage(c, f.Secrets)
 	if !unreachable {
@@ -68,8 +98,8 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, namespaces []
 	events := make(chan error, 1)
 	changes := make(chan T)
 	var running sync.WaitGroup
-	for ns, from := range offsets {
-		running.Go(func() { watchNamespace(ctx, c, ns, from, events) })
+	for _, watch := range watches {
+		running.Go(func() { watch.repeat(ctx, events) })
 	}
 	running.Go(func() { f.follow(ctx, covered, events, changes) })
 	return changes, func() {
@@ -78,16 +108,14 @@ func (f *Follower[T]) Start(ctx context.Context, c *client.Client, namespaces []
 	}, nil
 }
 
-// watchNamespace sends nil whenever the namespace may have changed, and each error of the watch.
-func watchNamespace(ctx context.Context, c *client.Client, ns dsv.Namespace, from *dsv.Changes, events chan<- error) {
+// repeat sends nil whenever a secret may have changed, and each error of the watch.
+func (watch watchFunc) repeat(ctx context.Context, events chan<- error) {
 	for ctx.Err() == nil {
-		got, err := c.Watch(ctx, ns, "", from)
-		if err != nil || from == nil || len(got.Changes) > 0 {
+		mayHaveChanged, err := watch(ctx)
+		if err != nil || mayHaveChanged {
 			deliver(ctx, events, err)
 		}
-		from = &got
 		if err != nil {
-			from = nil
 			sleep.For(ctx, time.Second)
 		}
 	}

@@ -188,7 +188,7 @@ func (r *renderer) run(ctx context.Context, a *cmdutil.App, c *client.Client) er
 			Note: a.Note, Report: a.ShowError, Fallback: r.fallback, Secrets: r.scope.Secrets(r.template.References()),
 		}
 		var stop func()
-		if changes, stop, err = f.Start(ctx, c, r.scope.Namespaces(r.template.References())); err != nil {
+		if changes, stop, err = f.Start(ctx, c, r.scope.Watched(r.template.References())); err != nil {
 			return err
 		}
 		defer stop()

@@ -35,10 +35,10 @@ With --env-file, the program gets that file's plain values and its secret()s.
 Without it, the program gets all secrets of the namespace, and does not start
 while one of them has expired, unless --except leaves it out. "${APP_NAME}" is
 expanded from an earlier line or from the environment; an unset variable is an
-error. In an environment of a project, or with -n A,B, each secret comes from
-the last layer that has it. The project can name the .env file too, and a
-personal file that overrides it: see dsvctl setup. Of several --env-file, the
-last one wins.
+error. In an environment, each secret comes from the last layer that has it: see
+dsvctl ns inherit. A project can name the .env file, and a personal file that
+overrides it: see dsvctl setup. Of several --env-file, the last one wins. An
+override also reaches the values that are built from its variable.
 
 --at pins a release to the values of a time. A secret that dsvctl rotate renews
 keeps its current value, since its old passwords no longer work.
@@ -293,7 +293,7 @@ func (r *runner) run(ctx context.Context, a *cmdutil.App, c *client.Client, argv
 	}
 	if r.watch {
 		var stop func()
-		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Namespaces(e.References())); err != nil {
+		if s.Changes, stop, err = r.follower(a, c, e, first, dir).Start(ctx, c, e.Watched(e.References())); err != nil {
 			return err
 		}
 		defer stop()

@@ -30,6 +30,7 @@ func NewWatch(a *cmdutil.App) *cobra.Command {
 		Long: `Print a line for each secret that changes from now on, or with -o json an object
 on each line. No value is read: the watch right is enough. With --recursive, /
 stands for all namespaces. After an outage, it continues where it stopped.
+Without NS and --recursive, it watches all layers of the environment.
 
 The events are changed, deleted, expired and purged. Quick changes of one secret
 may give one event. A "missed" event has no key, and means that any secret may
@@ -53,8 +54,15 @@ and continues.`,
 				return err
 			}
 		}
-		if len(list) == 0 {
-			a.NoteLowerLayers()
+		if len(list) == 0 && !o.recursive {
+			layers, err := a.Inherits(cmd.Context(), c, w.Namespace)
+			if err != nil {
+				return err
+			}
+			w.IsEnvironment = len(layers) > 0
+			if a.Settings.Layers != nil {
+				w.Inherits = a.Settings.LayersBelow(w.Namespace.String())
+			}
 		}
 		return o.watch(cmd.Context(), a, &w)
 	})

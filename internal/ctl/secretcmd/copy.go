@@ -3,6 +3,7 @@ package secretcmd
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
@@ -36,6 +38,7 @@ repeated.
 
 In a project, FROM and TO can be the names of environments. Their values are
 compared through their layers, and those that differ go to the last layer of TO.
+A new namespace that is a copy of an environment gets its layers too.
 
 Nothing is stored if the target has another value for a key. --missing adds only
 the keys that it lacks, and --only and --except choose keys. --update replaces
@@ -95,7 +98,6 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 		return err
 	}
 	target := transfer.Target{Client: c, Namespace: to.NS.String(), CopiedFrom: from.NS.String(), Update: o.update, Note: a.Note}
-	a.AnnounceChange(target.Namespace)
 	key := to.Key.String()
 	_, kept, err := o.leaveExisting(ctx, a, target, []string{key})
 	if err != nil {
@@ -106,7 +108,7 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 		a.Note("copying %s to %s", from, to)
 		all[key] = found.Value
 	}
-	plan, err := target.Check(ctx, from.String(), all, map[string]transfer.Attributes{key: transfer.AttributesOf(found)})
+	plan, _, err := o.check(ctx, a, target, from.String(), all, map[string]transfer.Attributes{key: transfer.AttributesOf(found)})
 	if err != nil {
 		return err
 	}
@@ -115,18 +117,24 @@ func (o *copyOptions) copySecret(ctx context.Context, a *cmdutil.App, c *client.
 
 func (o *copyOptions) copyNamespace(ctx context.Context, a *cmdutil.App, c *client.Client, from, to string) error {
 	target := transfer.Target{Client: c, Namespace: to, CopiedFrom: from, Update: o.update, Selects: true, Note: a.Note}
-	got, kept, err := o.readNamespace(ctx, place{a, c, from}, a, target)
+	got, kept, err := o.readNamespace(ctx, place{a, c, from}, true, a, target)
 	if err != nil {
 		return err
+	}
+	if len(o.chosen.Only) == 0 && o.At.IsZero() {
+		source := migrate.Cluster{Client: c, Namespace: strings.Trim(from, "/"), Below: o.recursive}
+		if o.records, err = transfer.RecordsOfCopy(ctx, source, strings.Trim(to, "/"), a.Note); err != nil {
+			return err
+		}
 	}
 	return o.storeConfirmed(ctx, a, target, from, got.Values(), got.Attributes(), kept)
 }
 
 // readNamespace reads what is to be copied to the target of the app to, and returns rows for what --missing leaves alone.
 func (o *copyOptions) readNamespace(
-	ctx context.Context, from place, to *cmdutil.App, target transfer.Target,
+	ctx context.Context, from place, ownOnly bool, to *cmdutil.App, target transfer.Target,
 ) (_ secretio.Snapshot, kept []dsv.Reference, _ error) {
-	source := secretio.Source{Namespace: from.ns, Recursive: o.recursive, Chosen: o.chosen}
+	source := secretio.Source{Namespace: from.ns, OwnOnly: ownOnly, Recursive: o.recursive, Chosen: o.chosen}
 	source.Narrow = func(names []string) (missing []string, err error) {
 		missing, kept, err = o.leaveExisting(ctx, to, target, names)
 		return missing, err
@@ -135,23 +143,25 @@ func (o *copyOptions) readNamespace(
 	return got, kept, err
 }
 
-// leaveExisting applies --missing: see [transfer.Target.Missing]. A named environment also has what its lower layers give.
+// leaveExisting applies --missing: see [transfer.Target.Missing]. An environment also has what its lower layers give.
 func (o *copyOptions) leaveExisting(ctx context.Context, a *cmdutil.App, target transfer.Target, names []string) ([]string, []dsv.Reference, error) {
 	if !o.missing {
 		return names, nil, nil
 	}
-	inherited, err := inheritedBy(ctx, a, target, names)
+	paths := pathsIn(target, names)
+	overrides, err := secretio.FindOverrides(ctx, a, target.Client, slices.Collect(maps.Keys(paths))...)
 	if err != nil {
 		return nil, nil, err
 	}
 	var fromBelow []dsv.Reference
-	names = slices.DeleteFunc(names, func(name string) bool {
-		p, found := inherited[name]
-		if found {
-			fromBelow = append(fromBelow, dsv.Reference{Reference: p.String(), State: "kept"})
+	inherited := map[string]bool{}
+	for _, p := range overrides.Paths() {
+		if below := overrides[p]; !below.Unknown {
+			fromBelow = append(fromBelow, dsv.Reference{Reference: dsv.Path{NS: below.Layer, Key: p.Key}.String(), State: "kept"})
+			inherited[paths[p]] = true
 		}
-		return found
-	})
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return inherited[name] })
 	names, kept, err := target.Missing(ctx, names)
 	kept = append(kept, fromBelow...)
 	if len(kept) > 0 {

@@ -133,7 +133,7 @@ func (o *exportOptions) read(ctx context.Context, a *cmdutil.App, c *client.Clie
 		const outcome = notExported + ". To keep such objects for an import, give --with-metadata"
 		return nil, secretio.WithOutcome(dotenv.Refusal(cmp.Or(a.Settings.Namespace, "/"), faults), outcome)
 	}
-	secretio.NoteOrigins(a, got.Origins())
+	secretio.NoteOrigins(a, &o.ReadOptions, got.Origins())
 	return got, nil
 }
 

@@ -3,7 +3,6 @@ package secretcmd
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/cenkalti/backoff/v7"
@@ -13,7 +12,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -35,30 +33,14 @@ func fieldFlag(cmd *cobra.Command, name *string) {
 
 // run writes the field. It retries if another write comes between its read and its write, unless the caller has named
 // the version, or was prompted.
-func (f fieldWrite) run(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, o client.WriteOptions) (dsv.Written, error) {
+func (f fieldWrite) run(ctx context.Context, c *client.Client, p dsv.Path, o client.WriteOptions) (dsv.Written, error) {
 	if o.IdempotencyKey != "" && o.IfVersion == nil {
 		return dsv.Written{}, cmdutil.Usage("with --field, --idempotency-key needs --if-version: otherwise a retry would count as a new write")
-	}
-	if err := refuseToHideFields(ctx, a, c, p); err != nil {
-		return dsv.Written{}, err
 	}
 	return retryOnConflict(ctx, p, func() (dsv.Written, bool, error) {
 		w, conflict, err := f.try(ctx, c, p, o)
 		return w, conflict && o.IfVersion == nil && f.promptedAt == (dsv.Position{}), err
 	})
-}
-
-// refuseToHideFields refuses to create an override with one field, which would hide all fields of the lower layer.
-func refuseToHideFields(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path) error {
-	layer, found := secretio.LayerBelow(ctx, a, c, p)
-	if !found {
-		return nil
-	}
-	if _, err := c.Head(ctx, p, nil); dsv.CodeOf(err) != dsv.CodeNotFound {
-		return nil
-	}
-	return cmdutil.Usage(fmt.Sprintf("%s comes from %s, and an override with one field would hide the others. "+
-		"First run dsvctl secret copy %[2]s:%[1]s %[3]s --update", p.Key, layer, p))
 }
 
 // retryOnConflict calls try, which reads a secret and writes it, until no other write comes between the two.

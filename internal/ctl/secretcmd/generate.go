@@ -45,6 +45,14 @@ one field with --field.
 		if err := version.addTo(o); err != nil {
 			return err
 		}
+		rules := overrideRules{setsPart: flags.field != ""}
+		if !flags.update {
+			rules.onlyNew = "--update overrides it with a new value"
+		}
+		hidden, err := rules.check(cmd.Context(), a, c, p)
+		if err != nil {
+			return err
+		}
 		value := make([]byte, flags.length)
 		defer clear(value)
 		for i := range value {
@@ -57,14 +65,19 @@ one field with --field.
 		if flags.field != "" {
 			f := fieldWrite{name: flags.field, text: dsv.SecretOf(value), store: store}
 			f.mayCreate, f.mayUpdate, f.keepsOld = !flags.update, true, !flags.update
-			w, err := f.run(cmd.Context(), a, c, p, *o)
+			w, err := f.run(cmd.Context(), c, p, *o)
 			return printWritten(a, p, w, err)
 		}
 		write := (*client.Client).Create
-		if flags.update {
+		switch {
+		case !hidden.IsZero() && !flags.replaceFields:
+			if _, err := refuseFields(cmd.Context(), c, dsv.Path{NS: hidden, Key: p.Key}); err != nil {
+				return err
+			}
+		case !flags.update || !hidden.IsZero():
+		case flags.replaceFields:
 			write = (*client.Client).Update
-		}
-		if flags.update && !flags.replaceFields {
+		default:
 			write = updateUnlessFields
 		}
 		w, err := store(cmd.Context(), write, dsv.SecretOf(value), *o)

@@ -34,8 +34,8 @@ func secretGet(a *cmdutil.App) *cobra.Command {
 where the value has none. With -o json or yaml the value is base64, beside its
 version and times.
 
-In an environment of a project, or with -n A,B, KEY comes from the last layer
-that has it, and a note says which that is.
+In an environment, KEY comes from the last layer that has it, and a note says
+which that is. NS:KEY is always that namespace's own secret.
 
 NS:KEY:VERSION is the same as NS:KEY --version VERSION. It needs the namespace,
 because a name with one colon is always NS:KEY.

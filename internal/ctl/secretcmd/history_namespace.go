@@ -63,7 +63,13 @@ func (o *historyOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *clie
 	return a.Print(h, func(w io.Writer) {
 		output.Row(w, "WHEN", "BY", "CHANGE", "UNDO WITH --at")
 		for _, e := range h.Entries {
-			output.Row(w, output.FormatTime(e.From), cmp.Or(e.AuthorName, e.Author, "-"), summaryOf(e.Changes), e.Before.String())
+			change := summaryOf(e.Changes)
+			undo := e.Before.String()
+			if e.Inherits != nil { // A rollback leaves the layers alone.
+				change = describeInherits(e.Inherits.Recorded, e.Inherits.Inherits)
+				undo = "-"
+			}
+			output.Row(w, output.FormatTime(e.From), cmp.Or(e.AuthorName, e.Author, "-"), change, undo)
 		}
 	})
 }

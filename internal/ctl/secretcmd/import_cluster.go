@@ -58,7 +58,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 		DryRun:      o.dryRun,
 		Note:        a.Note,
 	}
-	if err := a.AnnounceTreeChange(s.To); err != nil {
+	if err := a.AnnounceTreeChange(ctx, c, s.To); err != nil {
 		return err
 	}
 	if err := confirmPruning(ctx, o.question, s, name); err != nil {

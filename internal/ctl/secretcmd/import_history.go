@@ -18,7 +18,7 @@ import (
 
 // importHistory checks all names, then imports them, and then compares both sides.
 func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *client.Client, in *transfer.Importer, from string) error {
-	if err := a.AnnounceTreeChange(in.Namespace); err != nil {
+	if err := a.AnnounceTreeChange(ctx, c, in.Namespace); err != nil {
 		return err
 	}
 	var source migrate.Source

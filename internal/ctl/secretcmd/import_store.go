@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // storeOptions are the flags of the commands that store many secrets.
@@ -24,7 +26,9 @@ type storeOptions struct {
 	update, dryRun bool
 	question       cmdutil.Question
 
-	overriding []string // describes the values of lower layers that new secrets replace
+	keepsShared bool               // a value that the target inherits already is not stored again
+	records     transfer.Records   // are stored before the secrets
+	overrides   secretio.Overrides // set by check
 }
 
 func (o *storeOptions) register(cmd *cobra.Command) {
@@ -42,14 +46,20 @@ func (o *storeOptions) storeAll(
 
 // apply stores a plan unless this is a dry run, and prints its rows and those of the secrets that were left alone.
 func (o *storeOptions) apply(ctx context.Context, a *cmdutil.App, c *client.Client, plan *transfer.Plan, kept []dsv.Reference) error {
-	var hidden map[string]string
+	if err := o.records.Store(ctx, c, a.Note, o.dryRun); err != nil {
+		return err
+	}
+	hidden := map[string]string{}
 	if o.dryRun {
-		hidden = secretio.NotePlannedOverrides(ctx, a, c, plan.Rows...)
+		o.overrides.Note(a, "would override")
+		for p, override := range o.overrides {
+			hidden[p.String()] = override.Layer.String()
+		}
 	} else {
+		o.overrides.Note(a, "overrides")
 		if err := plan.Store(ctx); err != nil {
 			return err
 		}
-		secretio.NoteOverrides(ctx, a, c, plan.Rows...)
 	}
 	type row struct {
 		dsv.Reference
@@ -75,13 +85,15 @@ func (o *storeOptions) storeConfirmed(
 	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes, kept []dsv.Reference,
 ) error {
 	to := cmp.Or(target.Namespace, "/")
-	a.AnnounceChange(to)
-	plan, err := target.Check(ctx, from, all, attrs)
+	plan, shared, err := o.check(ctx, a, target, from, all, attrs)
 	if err != nil {
 		return err
 	}
+	kept = append(kept, shared...)
 	replaced := replacedBy(plan)
-	lines := slices.Concat(replaced, o.overriding)
+	lines := slices.Concat(replaced, lists.Map(o.overrides.Paths(), func(p dsv.Path) string {
+		return fmt.Sprintf("override %s:%s in %s", o.overrides[p].Layer, p.Key, p.NS)
+	}))
 	if len(lines) == 0 || !o.question.IsTyped() {
 		return o.apply(ctx, a, target.Client, plan, kept)
 	}
@@ -99,6 +111,58 @@ func (o *storeOptions) storeConfirmed(
 			"run the command again")
 	}
 	return o.apply(ctx, a, target.Client, plan, kept)
+}
+
+// check is [transfer.Target.Check] for a target that may inherit values, which only --update overrides. With
+// keepsShared, it removes the equal ones from all, and returns their rows.
+func (o *storeOptions) check(
+	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets, attrs map[string]transfer.Attributes,
+) (_ *transfer.Plan, shared []dsv.Reference, err error) {
+	names := pathsIn(target, slices.Collect(maps.Keys(all)))
+	if o.overrides, err = secretio.FindOverrides(ctx, a, target.Client, slices.Collect(maps.Keys(names))...); err != nil {
+		return nil, nil, err
+	}
+	maps.DeleteFunc(o.overrides, func(p dsv.Path, override secretio.Override) bool { // The source has both layers.
+		return names[dsv.Path{NS: override.Layer, Key: p.Key}] != ""
+	})
+	equal, err := o.overrides.Equal(ctx, target.Client, func(p dsv.Path) dsv.Secret { return all[names[p]] })
+	if err != nil {
+		return nil, nil, err
+	}
+	var faults []dsv.Fault
+	for _, p := range o.overrides.Paths() {
+		switch version, isEqual := equal[p]; {
+		case isEqual && o.keepsShared:
+			inherited := dsv.Path{NS: o.overrides[p].Layer, Key: p.Key}
+			shared = append(shared, dsv.Reference{Reference: inherited.String(), State: dsv.RefSame, Version: version})
+			delete(all, names[p])
+			delete(o.overrides, p)
+		case !isEqual && !o.update:
+			faults = append(faults, o.overrides[p].Fault(p, target.Advice("overrides it in "+p.NS.String())))
+		}
+	}
+	if len(all) == 0 && len(shared) > 0 {
+		a.Note("nothing is stored: %s has these values already, from its lower layers", target.Namespace)
+	}
+	plan, err := target.Check(ctx, from, all, attrs)
+	if len(faults) == 0 {
+		return plan, shared, err
+	}
+	if err != nil { // The user must know all that --update would replace.
+		faults = append(faults, dsv.AsError(err).Faults...)
+	}
+	return nil, nil, dotenv.Refusal(from, faults)
+}
+
+// pathsIn returns names by their paths at a target. It leaves out those that the target will refuse.
+func pathsIn(target transfer.Target, names []string) map[dsv.Path]string {
+	paths := map[dsv.Path]string{}
+	for _, name := range names {
+		if p, err := transfer.ResolveName(target.Namespace, name); err == nil {
+			paths[p] = name
+		}
+	}
+	return paths
 }
 
 // replacedBy names the live versions that a plan replaces.

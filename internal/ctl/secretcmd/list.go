@@ -30,6 +30,7 @@ type listOptions struct {
 	secretio.ReadOptions
 	compromised, recursive, showLabels bool
 	labels                             []string
+	layers                             []string // of the namespace, which is the last
 	expiring                           expiry
 	writtenBefore                      cmdutil.Instant
 }
@@ -45,8 +46,8 @@ ignoring case; * matches any text. With --recursive and -n / or no namespace,
 search all namespaces that the token may list. If protected secrets are left
 out, the exit code is 6.
 
-In an environment of a project, or with -n A,B, each key is listed with the last
-layer that has it.
+In an environment, each key is listed with the last layer that has it. NS: with
+a colon lists only the namespace's own secrets.
 
 --stolen lists the secrets that need a new value after a theft, also deleted
 ones. --written-before finds the values that nodes saw before dsvctl protect,
@@ -74,6 +75,12 @@ name it and exit with code 6.
 		o.Consistency = flags.Consistency
 		o.ExpiresBy = flags.expiring.time()
 		o.Deleted = o.Deleted || flags.compromised
+		flags.layers = []string{strings.Trim(a.Settings.Namespace, "/")}
+		if ns == "" {
+			if flags.layers, err = flags.LayersOf(cmd.Context(), a, c, a.Settings.Namespace); err != nil {
+				return err
+			}
+		}
 		names, err := flags.throughLayers(cmd.Context(), a, c, o)
 		if err != nil {
 			return err
@@ -104,7 +111,7 @@ name it and exit with code 6.
 			secretio.NotePersonal(a, lists.Map(names, func(n dsv.Name) string { return n.Key })...)
 		}
 		printErr := a.Print(dsv.Names{Namespace: a.Settings.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
-			nameRows(w, names, nameColumns{namespace: flags.recursive, layer: len(flags.Fallbacks) > 0 && !flags.recursive, labels: flags.showLabels})
+			nameRows(w, names, nameColumns{namespace: flags.recursive, layer: len(flags.layers) > 1 && !flags.recursive, labels: flags.showLabels})
 		})
 		return cmp.Or(printErr, err)
 	})
@@ -127,8 +134,7 @@ func (o *listOptions) checkComplete(ctx context.Context, a *cmdutil.App, c *clie
 	if !o.recursive {
 		return nil
 	}
-	trees := append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(a.Settings.Namespace, "/"))
-	err := preflight.CheckNoneHidden(ctx, c, trees...)
+	err := preflight.CheckNoneHidden(ctx, c, o.layers...)
 	if dsv.CodeOf(err) == dsv.CodeProtected {
 		return exit.Error(exit.Degraded)
 	}

@@ -118,7 +118,9 @@ func secretLimits(a *cmdutil.App) *cobra.Command {
 		}
 		changes := change != dsv.LimitsChange{}
 		if changes {
-			a.AnnounceChange(p.NS.String())
+			if err := a.AnnounceChange(cmd.Context(), c, p.NS); err != nil {
+				return err
+			}
 		}
 		if err := confirmLimits(cmd.Context(), q, c, p, change); err != nil {
 			return err

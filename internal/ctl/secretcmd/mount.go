@@ -185,7 +185,7 @@ its secrets is locked, nothing is purged.
 		disable := c.Unmount
 		if !keep {
 			disable = c.DeleteMount
-			if err := a.AnnounceTreeChange(path.String()); err != nil {
+			if err := a.AnnounceTreeChange(ctx, c, path.String()); err != nil {
 				return err
 			}
 			if err := confirmMountPurge(ctx, q, c, path, mount.Adopted); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
 
@@ -39,8 +40,9 @@ callers would gain access, if limits or mounts would change, or if a rotation is
 affected. Rights, mounts and the limits of a namespace stay with the old name,
 so the command lists who loses access. A namespace cannot be rolled back across a
 move, although each of its secrets can.
-Audit queries follow the secret, and so does its rotation record. Secrets cannot
-be moved out of a locked namespace.
+Audit queries follow the secret, and so does its rotation record. An environment
+keeps its layers, also if they move. Secrets cannot be moved out of a locked
+namespace.
 
 It needs the read and history rights on both names, destroy on the old one and
 import on the new one, and list for a namespace. Without observe it cannot tell
@@ -99,10 +101,13 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 		source = m.From.NS.String()
 		lookup.NoteLeftOut(ctx, a, m.Client, source, o.recursive)
 	}
-	if err := o.announce(a, m); err != nil {
+	if err := o.announce(ctx, a, m); err != nil {
 		return err
 	}
 	if err := m.Plan(ctx); err != nil {
+		return err
+	}
+	if err := addEffects(ctx, a, m); err != nil {
 		return err
 	}
 	if err := printMove(a, m); err != nil {
@@ -113,6 +118,9 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 	}
 	for _, cost := range m.Costs {
 		a.Note("note: %s", cost)
+	}
+	if err := m.Records.Store(ctx, m.Client, a.Note, true); err != nil {
+		return err
 	}
 	noteEmptiedLayers(a, m)
 	count := output.Pluralize(len(m.Secrets), "secret")
@@ -134,15 +142,41 @@ func (o *moveOptions) move(ctx context.Context, a *cmdutil.App, m *transfer.Move
 }
 
 // announce announces the change on both sides.
-func (o *moveOptions) announce(a *cmdutil.App, m *transfer.Move) error {
+func (o *moveOptions) announce(ctx context.Context, a *cmdutil.App, m *transfer.Move) (err error) {
 	for _, ns := range []dsv.Namespace{m.From.NS, m.To.NS} {
-		if !o.recursive {
-			a.AnnounceChange(ns.String())
-		} else if err := a.AnnounceTreeChange(ns.String()); err != nil {
+		if o.recursive {
+			err = a.AnnounceTreeChange(ctx, m.Client, ns.String())
+		} else {
+			err = a.AnnounceChange(ctx, m.Client, ns)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// addEffects adds to a plan the values that it overrides, and the environments that it breaks.
+func addEffects(ctx context.Context, a *cmdutil.App, m *transfer.Move) error {
+	overrides, err := secretio.FindOverrides(ctx, a, m.Client, lists.Map(m.Secrets, func(s *transfer.MovedSecret) dsv.Path { return s.Path })...)
+	if err != nil {
+		return err
+	}
+	for _, s := range m.Secrets {
+		if o, found := overrides[s.Path]; found && (dsv.Path{NS: o.Layer, Key: s.Path.Key}) != s.From {
+			m.Warnings = append(m.Warnings, s.Path.String()+" will override the value of "+o.Layer.String())
+		}
+	}
+	if m.From.Key.IsZero() { // The environments follow their layers.
+		return nil
+	}
+	change := dsv.PlannedChange{Op: dsv.OpPurge}
+	if m.From.Key == m.To.Key {
+		change.MovedTo = m.To.NS
+	}
+	breaks, err := secretio.PlanRemoval(ctx, a, m.Client, change, m.From)
+	m.Warnings = append(m.Warnings, breaks...)
+	return err
 }
 
 // noteEmptiedLayers names the layers of the project that a move empties.

@@ -46,7 +46,7 @@ func NewNamespace(a *cmdutil.App) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also those that have only deleted secrets")
 	read.ConsistencyFlag(cmd)
-	return cmdutil.Group("ns", "Find namespaces, and set their limits", cmd, nsLimits(a))
+	return cmdutil.Group("ns", "Find namespaces, and set their layers and limits", cmd, nsInherit(a), nsLimits(a))
 }
 
 func nsLimits(a *cmdutil.App) *cobra.Command {
@@ -73,7 +73,7 @@ func nsLimits(a *cmdutil.App) *cobra.Command {
 			change.NoDestroy = noDestroy
 		}
 		if change != (dsv.LimitsChange{}) {
-			if err := a.AnnounceTreeChange(ns.String()); err != nil {
+			if err := a.AnnounceTreeChange(cmd.Context(), c, ns.String()); err != nil {
 				return err
 			}
 		}

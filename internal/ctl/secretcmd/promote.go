@@ -2,8 +2,6 @@ package secretcmd
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
-	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // place is an environment or a namespace, in its cluster.
@@ -54,7 +51,7 @@ func (o *copyOptions) promote(cmd *cobra.Command, a *cmdutil.App, c *client.Clie
 	var got secretio.Snapshot
 	var kept []dsv.Reference
 	if key.IsZero() {
-		got, kept, err = o.readNamespace(ctx, from, to.app, target)
+		got, kept, err = o.readNamespace(ctx, from, !a.IsEnvironment(fromArg), to.app, target)
 	} else {
 		got, kept, err = o.readSecret(ctx, from, key, to.app, target)
 	}
@@ -64,11 +61,8 @@ func (o *copyOptions) promote(cmd *cobra.Command, a *cmdutil.App, c *client.Clie
 	all := got.Values()
 	target.Source = from.client
 	target.Origins = got.Origins()
-	same, err := o.compareInherited(ctx, to.app, target, fromArg, all)
-	if err != nil {
-		return err
-	}
-	return o.storeConfirmed(ctx, to.app, target, fromArg, all, got.Attributes(), append(kept, same...))
+	o.keepsShared = true
+	return o.storeConfirmed(ctx, to.app, target, fromArg, all, got.Attributes(), kept)
 }
 
 // readSecret is readNamespace for one key.
@@ -119,66 +113,4 @@ func (o *copyOptions) singleSource(cmd *cobra.Command, a *cmdutil.App, c *client
 	o.Fallbacks = nil
 	err = cmdutil.RefuseFlags(cmd, "is for a whole environment or namespace", "only", "except")
 	return place{a, c, p.NS.String()}, p.Key, err
-}
-
-// inheritedBy returns the secrets of lower layers from which a named environment takes some of the names. The target
-// is a layer of that environment. For any other target, there are none.
-func inheritedBy(ctx context.Context, a *cmdutil.App, target transfer.Target, names []string) (map[string]dsv.Path, error) {
-	if a.Settings.StackOf(target.Namespace).Name == "" {
-		return nil, nil
-	}
-	own, err := dsv.ParseNamespace(target.Namespace)
-	if err != nil {
-		return nil, err
-	}
-	read := secretio.ReadOptions{Fallbacks: a.Settings.LayersBelow(target.Namespace)}
-	found, err := read.Locate(ctx, target.Client, own, secretio.KeysAmong(names))
-	inherited := map[string]dsv.Path{}
-	for key, at := range found {
-		if !at.Layer.IsZero() && at.Layer != own {
-			inherited[key.String()] = dsv.Path{NS: at.Layer, Key: key}
-		}
-	}
-	return inherited, err
-}
-
-// compareInherited treats the values that the target takes from lower layers as its own. It removes the equal ones from
-// all and returns their rows, so that they stay shared. Only --update overrides the others.
-func (o *copyOptions) compareInherited(
-	ctx context.Context, a *cmdutil.App, target transfer.Target, from string, all transfer.Secrets,
-) (same []dsv.Reference, _ error) {
-	inherited, err := inheritedBy(ctx, a, target, slices.Collect(maps.Keys(all)))
-	if err != nil {
-		return nil, err
-	}
-	var faults []dsv.Fault
-	for _, name := range slices.Sorted(maps.Keys(inherited)) {
-		p := inherited[name]
-		found, err := target.Client.Get(ctx, p, nil)
-		if err != nil && dsv.CodeOf(err) != dsv.CodeExpired {
-			return nil, err
-		}
-		switch {
-		case err == nil && found.Value.Equal(all[name]):
-			same = append(same, dsv.Reference{Reference: p.String(), State: dsv.RefSame, Version: found.Version})
-			delete(all, name)
-		case o.update:
-			o.overriding = append(o.overriding, "override "+p.String()+" in "+target.Namespace)
-		default:
-			detail := "has a different value, from " + p.NS.String() +
-				": --missing, --only or --except leaves it alone; --update overrides it in " + target.Namespace
-			faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeExists, Detail: detail})
-		}
-		found.Value.Wipe()
-	}
-	if len(faults) > 0 {
-		if _, err := target.Check(ctx, from, all, nil); err != nil { // The user must know all that --update would replace.
-			faults = append(faults, dsv.AsError(err).Faults...)
-		}
-		return nil, dotenv.Refusal(from, faults)
-	}
-	if len(all) == 0 && len(same) > 0 {
-		a.Note("nothing is stored: %s has these values already, from its lower layers", target.Namespace)
-	}
-	return same, nil
 }

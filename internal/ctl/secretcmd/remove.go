@@ -1,17 +1,21 @@
 package secretcmd
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/auditcmd"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
@@ -27,11 +31,10 @@ func secretDelete(a *cmdutil.App) *cobra.Command {
 		if len(versions) > 0 {
 			return c.DeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
-		w, err := c.Delete(cmd.Context(), p, o)
-		if err == nil {
-			secretio.NoteUncovered(cmd.Context(), a, c, p)
+		if err := secretio.NoteRemoval(cmd.Context(), a, c, dsv.OpDelete, p); err != nil {
+			return dsv.Written{}, err
 		}
-		return w, err
+		return c.Delete(cmd.Context(), p, o)
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "only these versions, which nobody can read until they are undeleted")
 	new(treeOptions).removesTrees(a, cmd, dsv.OpDelete)
@@ -57,6 +60,11 @@ are not restored. -r needs the list, history and undelete rights.`,
 		if len(versions) > 0 {
 			return c.UndeleteVersions(cmd.Context(), p, versionNumbers(versions), o)
 		}
+		overrides, err := secretio.FindOverrides(cmd.Context(), a, c, p)
+		if err != nil {
+			return dsv.Written{}, err
+		}
+		overrides.Note(a, "overrides")
 		return c.Undelete(cmd.Context(), p, o)
 	})
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "these versions instead; name the current one to change its expiry")
@@ -86,6 +94,11 @@ record first, and run dsvctl rotate init after the destroy.`,
 		if err := rotationRecords.CheckDestroy(cmd.Context(), p); err != nil {
 			return dsv.Written{}, err
 		}
+		if all || isLiveAmong(cmd.Context(), c, p, versions) {
+			if err := secretio.NoteRemoval(cmd.Context(), a, c, dsv.OpDestroy, p); err != nil {
+				return dsv.Written{}, err
+			}
+		}
 		if q.Prompts() {
 			auditcmd.NoteLastReaders(cmd.Context(), a, c, p, versionNumbers(versions))
 		}
@@ -104,6 +117,16 @@ record first, and run dsvctl rotate init after the destroy.`,
 	return q.Register(a, cmd)
 }
 
+// isLiveAmong reports whether the caller can see that one of the versions is the live one.
+func isLiveAmong(ctx context.Context, c *client.Client, p dsv.Path, versions []uint) bool {
+	me, err := lookup.Rights(ctx, c)
+	if err != nil || !me.VerbsOn(p).Has(auth.List) {
+		return false
+	}
+	page, _ := c.List(ctx, p.NS, &dsv.ListOptions{Prefix: p.Key.String(), Limit: 1})
+	return len(page.Names) == 1 && page.Names[0].Key == p.Key.String() && slices.Contains(versions, uint(page.Names[0].Version))
+}
+
 func secretPurge(a *cmdutil.App) *cobra.Command {
 	var o treeOptions
 	cmd := secretio.ChangesSecret(a, &cobra.Command{
@@ -117,6 +140,9 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 		hasRotationRecord := !rotationRecord.NS.IsZero()
 		if hasRotationRecord {
 			a.Note("this also purges its rotation record %s", rotationRecord)
+		}
+		if err := secretio.NoteRemoval(cmd.Context(), a, c, dsv.OpPurge, p); err != nil {
+			return err
 		}
 		promptedAt, err := confirmLossOf(cmd, o.question, c, p)
 		if err != nil {
@@ -132,7 +158,6 @@ func secretPurge(a *cmdutil.App) *cobra.Command {
 				return err
 			}
 		}
-		secretio.NoteUncovered(cmd.Context(), a, c, p)
 		return a.Print(w, func(out io.Writer) { output.Row(out, p.String()+" is purged") })
 	})
 	o.removesTrees(a, cmd, dsv.OpPurge)

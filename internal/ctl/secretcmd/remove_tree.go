@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
 
@@ -59,7 +60,11 @@ func (o *treeOptions) takesTrees(a *cmdutil.App, cmd *cobra.Command, recursiveUs
 			"with --recursive", "versions", "expires", "if-version", "idempotency-key"); err != nil {
 			return err
 		}
-		if err := a.AnnounceTreeChange(name); err != nil {
+		c, err := a.Client()
+		if err != nil {
+			return err
+		}
+		if err := a.AnnounceTreeChange(cmd.Context(), c, name); err != nil {
 			return err
 		}
 		return onTree(name)
@@ -84,6 +89,10 @@ func (o *treeOptions) removeTree(a *cmdutil.App, cmd *cobra.Command, name string
 	names := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Name { return l.Name })
 	err = a.Print(dsv.Names{Namespace: name, Names: names}, func(w io.Writer) { nameRows(w, names, nameColumns{namespace: true}) })
 	if err != nil {
+		return err
+	}
+	paths := lists.Map(r.Secrets, func(l migrate.Listed) dsv.Path { return l.Path })
+	if err := secretio.NoteRemoval(ctx, a, r.Client, kind, paths...); err != nil {
 		return err
 	}
 	count := output.Pluralize(len(names), "secret")

@@ -95,6 +95,18 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 		if err := version.addTo(o); err != nil {
 			return dsv.Written{}, err
 		}
+		rules := overrideRules{setsPart: flags.field != ""}
+		if verb == "create" {
+			rules.onlyNew = "dsvctl secret put overrides it"
+		}
+		write := write
+		hidden, err := rules.check(cmd.Context(), a, c, p)
+		if err != nil {
+			return dsv.Written{}, err
+		}
+		if !hidden.IsZero() && verb == "update" { // The environment has the key, although its last layer has not.
+			write = (*client.Client).Create
+		}
 		prompts := cmd.Flags().Arg(1) == "" && terminal.Is(a.Stdin)
 		promptedAt, err := offsetIf(cmd.Context(), prompts && verb != "create", c, p)
 		if err != nil {
@@ -116,7 +128,7 @@ func secretWrite(a *cmdutil.App, verb, short string, write writeFunc) *cobra.Com
 				}
 				return version.write(ctx, a, c, write, p, object, o)
 			}
-			return f.run(cmd.Context(), a, c, p, *o)
+			return f.run(cmd.Context(), c, p, *o)
 		}
 		mayKeepMark := verb != "create" && !cmd.Flags().Changed("json") && dotenv.IsObject(value)
 		if mayKeepMark {

@@ -2,6 +2,7 @@ package secretcmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -27,7 +28,9 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 	if err := secretio.RefuseEmptyLists(cmd); err != nil {
 		return err
 	}
-	a.AnnounceChange(ns.String())
+	if err := a.AnnounceChange(cmd.Context(), c, ns); err != nil {
+		return err
+	}
 	ctx := cmd.Context()
 	at := dsv.Time{Time: o.At.Time}
 	r := transfer.Rollback{Undo: transfer.Undo{Client: c, Note: a.Note}, Namespace: ns, At: at.Time, Except: o.except}
@@ -42,6 +45,9 @@ func (o *rollbackOptions) ofNamespace(a *cmdutil.App, cmd *cobra.Command, c *cli
 		return err
 	}
 	if err := r.Refusal(); err != nil {
+		return err
+	}
+	if err := noteSteps(ctx, a, c, r.Steps); err != nil {
 		return err
 	}
 	count := output.Pluralize(len(r.Writes()), "secret")
@@ -111,10 +117,9 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 		a.Note("WARNING: this undoes several separate deletes, and a rollback may have made some of them on purpose. "+
 			"For only the latest: %s", followUp(cmd, "undelete -r %s: --since %s", name, dsv.Time{Time: u.Latest}))
 	}
-	revived := lists.FilterMap(u.Steps, func(s transfer.Step) (dsv.Reference, bool) {
-		return dsv.Reference{Reference: s.Path.String()}, s.Op != nil
-	})
-	secretio.NotePlannedOverrides(ctx, a, u.Client, revived...)
+	if err := noteSteps(ctx, a, u.Client, u.Steps); err != nil {
+		return err
+	}
 	count := output.Pluralize(len(u.Writes()), "secret")
 	switch {
 	case len(u.Writes()) == 0:
@@ -135,6 +140,21 @@ func (o *undeleteOptions) undeleteTree(a *cmdutil.App, cmd *cobra.Command, name 
 	}
 	a.Note("undeleted %s", count)
 	return nil
+}
+
+// noteSteps says which values of lower layers a plan would override or uncover.
+func noteSteps(ctx context.Context, a *cmdutil.App, c *client.Client, steps []transfer.Step) error {
+	paths := func(deletes bool) []dsv.Path {
+		return lists.FilterMap(steps, func(s transfer.Step) (dsv.Path, bool) {
+			return s.Path, s.Op != nil && (s.Action == dsv.StepDelete) == deletes
+		})
+	}
+	overrides, err := secretio.FindOverrides(ctx, a, c, paths(false)...)
+	if err != nil {
+		return err
+	}
+	overrides.Note(a, "would override")
+	return secretio.NoteRemoval(ctx, a, c, dsv.OpDelete, paths(true)...)
 }
 
 // printSteps shows a plan. describe returns the detail of a step that writes.

@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/secretio"
 )
 
 // expiry is a flag for a time that lies ahead: a duration from now, or a date.
@@ -107,7 +106,7 @@ func (v *versionOptions) addTo(o *client.WriteOptions) error {
 	return err
 }
 
-// write stores a value with its due date, and says if it overrides a lower layer.
+// write stores a value with its due date.
 func (v *versionOptions) write(
 	ctx context.Context, a *cmdutil.App, c *client.Client, write writeFunc, p dsv.Path, value dsv.Secret, o client.WriteOptions,
 ) (dsv.Written, error) {
@@ -117,11 +116,7 @@ func (v *versionOptions) write(
 			return dsv.Written{}, err
 		}
 	}
-	w, err := due.write(ctx, a, c, write, p, value, o)
-	if err == nil && !w.Unchanged {
-		secretio.NoteOverrides(ctx, a, c, dsv.Reference{Reference: p.String()})
-	}
-	return w, err
+	return due.write(ctx, a, c, write, p, value, o)
 }
 
 // unmark prepares a write that removes the JSON mark. If the live version has the mark and the same value, only a forced

@@ -3,6 +3,7 @@ package secretio
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -75,9 +76,13 @@ func noVariable(key string) string {
 	return fmt.Sprintf("%s is not a valid variable name; in a .env file, write NAME=secret(%[1]s)", key)
 }
 
-// variableNames lists the keys of a namespace and its fallbacks that can name a variable.
+// variableNames lists the keys of a namespace and its layers that can name a variable.
 func (o *EnvOptions) variableNames(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace) ([]string, error) {
-	l, err := o.list(ctx, a, c, o.layersOf(ns.String()), false, len(o.Except) > 0)
+	layers, err := o.LayersOf(ctx, a, c, ns.String())
+	if err != nil {
+		return nil, err
+	}
+	l, err := o.list(ctx, a.WithStderr(io.Discard), c, layers, false, len(o.Except) > 0) // The read gives the same notes.
 	if dsv.CodeOf(err) == dsv.CodeDenied {
 		a.Note("a whole namespace needs the list right; with --only or --env-file, read is enough")
 	}
@@ -99,28 +104,30 @@ func (o *EnvOptions) variableNames(ctx context.Context, a *cmdutil.App, c *clien
 			names = append(names, name)
 		}
 	}
-	if o.At.IsZero() {
+	if o.At.IsZero() || len(layers) > 1 || len(names) == 0 {
 		return names, nil
 	}
-	if err := l.checkNoneExpired(names); err != nil {
+	if err := l.checkFaults(names); err != nil {
 		return nil, err
 	}
-	return o.existingAtTime(ctx, c, ns, names)
+	return o.existingAtTime(ctx, a, c, ns, names)
 }
 
-// existingAtTime drops the keys that no layer had at the time of --at.
-func (o *EnvOptions) existingAtTime(ctx context.Context, c *client.Client, ns dsv.Namespace, names []string) ([]string, error) {
+// existingAtTime drops the keys that a namespace did not have at the time of --at.
+func (o *EnvOptions) existingAtTime(ctx context.Context, a *cmdutil.App, c *client.Client, ns dsv.Namespace, names []string) ([]string, error) {
 	keys := KeysAmong(names)
-	found, err := o.Locate(ctx, c, ns, keys)
+	found, err := o.lookup(a).Locate(ctx, c, a.WithStderr(io.Discard).Note, ns, keys)
 	if err != nil {
 		return nil, err
 	}
 	var existing []string
 	for _, key := range keys {
-		if at := found[key]; !at.Layer.IsZero() {
+		switch at := found.Keys[key]; {
+		case at.Fault.Code == dsv.CodeNotFound: // It has got its name later.
+		case at.IsLost() && !o.Pinned: // A pinned read refuses it itself, unless it is rotated.
+			return nil, dotenv.Refusal(ns.String(), []dsv.Fault{at.Fault})
+		case !at.Layer.IsZero():
 			existing = append(existing, key.String())
-		} else if err := resolve.CheckNoneLost(at.Overrides...); err != nil {
-			return nil, err
 		}
 	}
 	return existing, nil

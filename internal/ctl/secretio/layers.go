@@ -17,11 +17,11 @@ import (
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
-// TakesLayers lets a command read through the layers of the project, or of a list with commas. The last is the command's
-// own, and the others are fallbacks.
+// TakesLayers lets a command take the layers of the project, or of a list with commas. The last is the command's own,
+// and the others are fallbacks. Without any, a read goes through the layers that the namespace has recorded.
 func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
-	cmd.PreRunE = func(*cobra.Command, []string) error {
-		a.NoteDroppedLayers()
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		a.NoteDroppedLayers(cmd.Context())
 		return o.UseLayers(a)
 	}
 }
@@ -29,7 +29,7 @@ func (o *ReadOptions) TakesLayers(a *cmdutil.App, cmd *cobra.Command) {
 // TakesNamedLayers is like TakesLayers, except that the layers of a project count only if they have a name. Scripts in
 // the other projects rely on the command to look in the last layer alone. A first argument with NS: has no layers.
 func (o *ReadOptions) TakesNamedLayers(a *cmdutil.App, cmd *cobra.Command) {
-	cmd.PreRunE = func(_ *cobra.Command, list []string) error {
+	cmd.PreRunE = func(cmd *cobra.Command, list []string) error {
 		if ns, _, isNamed := strings.Cut(cmp.Or(list...), ":"); isNamed && ns != "" {
 			return nil
 		}
@@ -37,14 +37,14 @@ func (o *ReadOptions) TakesNamedLayers(a *cmdutil.App, cmd *cobra.Command) {
 			return nil
 		}
 		if a.Settings.StackOf(a.Settings.Namespace).Name != "" {
-			a.NoteDroppedLayers()
+			a.NoteDroppedLayers(cmd.Context())
 		}
 		return o.UseLayers(a)
 	}
 }
 
 // UseLayers makes all layers of the app but the last the fallbacks.
-func (o *ReadOptions) UseLayers(a *cmdutil.App) error {
+func (o *ReadOptions) UseLayers(a *cmdutil.App) (err error) {
 	names := a.Settings.Namespaces()
 	if len(names) < 2 {
 		return nil
@@ -53,45 +53,44 @@ func (o *ReadOptions) UseLayers(a *cmdutil.App) error {
 		return cmdutil.Usage("the list of namespaces has an empty entry: is a variable not set? Give it a value, or leave it out")
 	}
 	a.Settings.Namespace = names[len(names)-1]
-	for _, name := range names[:len(names)-1] {
-		ns, err := dsv.ParseNamespace(name)
-		if err != nil {
-			return err
-		}
-		o.Fallbacks = append(o.Fallbacks, ns)
-	}
-	return nil
+	o.Fallbacks, err = parseLayers(names[:len(names)-1])
+	return err
 }
 
-// Locate finds the layer of each key, among ns and the fallbacks.
-func (o *ReadOptions) Locate(ctx context.Context, c *client.Client, ns dsv.Namespace, keys []dsv.Key) (map[dsv.Key]resolve.Location, error) {
-	scope := resolve.Scope{Options: resolve.Options{Fallbacks: o.Fallbacks, At: o.At.Time, Consistency: o.Consistency, Pinned: o.Pinned}, NS: ns}
-	return scope.Locate(ctx, c, keys)
+// LayersOf returns the layers through which the command reads a namespace, which is the last of them. A name that
+// stands for all namespaces, or that the read will refuse, has no others.
+func (o *ReadOptions) LayersOf(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]string, error) {
+	name = strings.Trim(name, "/")
+	ns, err := dsv.ParseNamespace(name)
+	if err != nil {
+		return o.givenLayers(name), nil
+	}
+	layers, err := o.lookup(a).LayersOf(ctx, c, ns)
+	return lists.Map(layers, dsv.Namespace.String), err
 }
 
 // Path parses an argument of the form [NS:]KEY. A key alone stands for the secret that dsvctl run would take, or for
 // that of the last layer if no layer has it.
 func (o *ReadOptions) Path(ctx context.Context, a *cmdutil.App, c *client.Client, arg string) (dsv.Path, error) {
 	p, err := a.Path(arg)
-	if err != nil || strings.Contains(arg, ":") || len(o.Fallbacks) == 0 {
+	if err != nil || strings.Contains(arg, ":") {
 		return p, err
 	}
-	found, err := o.Locate(ctx, c, p.NS, []dsv.Key{p.Key})
-	at := found[p.Key]
+	layers, err := o.LayersOf(ctx, a, c, p.NS.String())
+	if err != nil || len(layers) == 1 {
+		return p, err
+	}
+	found, err := o.lookup(a).Locate(ctx, c, a.Note, p.NS, []dsv.Key{p.Key})
+	at := found.Keys[p.Key]
 	switch {
 	case err != nil:
 		return p, err
+	case at.IsLost():
+		return p, dsv.E(dsv.KindGone, at.Fault.Code, at.Fault.Name+" "+at.Fault.Detail)
 	case at.Layer.IsZero():
-		a.Note("note: none of the layers %s has %s", strings.Join(o.layersOf(p.NS.String()), ", "), p.Key)
+		a.Note("note: none of the layers %s has %s", strings.Join(layers, ", "), p.Key)
 		return p, nil
-	}
-	for _, override := range at.Overrides {
-		o.WarnIfUnused(ctx, a, c, override.Path.NS.String())
-	}
-	if err := resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer, o.At.Time); err != nil {
-		return p, err
-	}
-	if at.State.State == dsv.RefFound {
+	case at.HasValue():
 		a.Note("note: %s comes from %s", p.Key, at.Layer)
 	}
 	return dsv.Path{NS: at.Layer, Key: p.Key}, nil
@@ -111,16 +110,23 @@ func (o *ReadOptions) WarnIfUnused(ctx context.Context, a *cmdutil.App, c *clien
 	if err != nil {
 		return
 	}
-	if isUnused, _ := resolve.IsUnused(ctx, c, ns, o.Consistency); isUnused {
+	page, err := c.List(ctx, ns, &dsv.ListOptions{Limit: 1, Deleted: true, SyncMarks: true, Consistency: o.Consistency})
+	if err == nil && len(page.Names) == 0 && page.Next == "" {
 		a.Note(resolve.UnusedWarning, ns)
 	}
 }
 
-// NoteOrigins says from which layer of a named environment each name comes.
-func NoteOrigins(a *cmdutil.App, origins map[string]string) {
+// NoteOrigins says from which layer each name comes, if a named or recorded environment inherits any of them.
+func NoteOrigins(a *cmdutil.App, read *ReadOptions, origins map[string]string) {
 	all := slices.Sorted(maps.Keys(origins))
-	if a.Settings.Environment != "" && len(a.Settings.Layers) > 1 {
-		for _, layer := range a.Settings.Layers {
+	own := strings.Trim(a.Settings.Namespace, "/")
+	layers := read.givenLayers(own)
+	if len(read.Fallbacks) == 0 {
+		lower := slices.DeleteFunc(slices.Sorted(maps.Values(origins)), func(layer string) bool { return layer == own })
+		layers = append(slices.Compact(lower), own)
+	}
+	if len(layers) > 1 && (a.Settings.Environment != "" || len(read.Fallbacks) == 0) {
+		for _, layer := range layers {
 			names := lists.FilterMap(all, func(name string) (string, bool) { return name, origins[name] == layer })
 			if len(names) > 0 {
 				a.Note("from %s: %s", layer, strings.Join(names, ", "))

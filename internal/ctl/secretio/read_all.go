@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
+	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
@@ -23,6 +24,7 @@ import (
 // Source says which secrets to read. No other value is read.
 type Source struct {
 	Namespace string
+	OwnOnly   bool // without what the namespace inherits
 	Recursive bool // also the namespaces below
 	Chosen    transfer.Selection
 
@@ -68,13 +70,16 @@ func (s Snapshot) WrappedFaults() []dsv.Fault {
 	return lists.FilterMap(slices.Sorted(maps.Keys(s)), func(name string) (dsv.Fault, bool) { return dotenv.WrappedFault(s[name]) })
 }
 
-// maxSnapshotAttempts bounds how often secrets are listed again because they have changed before they were read.
-const maxSnapshotAttempts = 20
-
 // ReadAll reads the secrets of a source through its layers, as they are now or were at o.At. It gives all or none, and
 // so fails if one has expired. The result is empty only if Narrow has left no name.
 func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Client, from Source) (Snapshot, error) {
-	layers := o.layersOf(from.Namespace)
+	layers := []string{strings.Trim(from.Namespace, "/")}
+	if !from.OwnOnly {
+		var err error
+		if layers, err = o.LayersOf(ctx, a, c, from.Namespace); err != nil {
+			return nil, err
+		}
+	}
 	if from.Recursive {
 		if err := preflight.CheckNoneHidden(ctx, c, layers...); err != nil {
 			return nil, err
@@ -89,7 +94,7 @@ func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Cli
 			return nil, err
 		}
 		all, hasChanged, err := o.readListed(ctx, a, c, l, from)
-		if !hasChanged || attempt == maxSnapshotAttempts {
+		if !hasChanged || attempt == resolve.MaxAttempts {
 			return all, err
 		}
 		a = a.WithStderr(io.Discard) // The notes would be the same.
@@ -98,9 +103,6 @@ func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Cli
 
 // noteUnlisted says what a listing may lack.
 func (o *ReadOptions) noteUnlisted(ctx context.Context, a *cmdutil.App, c *client.Client, l *listing, recursive bool) error {
-	for _, layer := range l.unused {
-		o.WarnIfUnused(ctx, a, c, layer)
-	}
 	if recursive { // lookup.Listed has warned.
 		return nil
 	}
@@ -123,12 +125,12 @@ func (o *ReadOptions) readListed(
 	}
 	pins, err := o.pinVersions(ctx, a, c, l, names)
 	if err != nil {
-		return nil, err == errChanged, err
+		return nil, err == resolve.ErrChanged, err
 	}
 	if len(pins) == 0 {
 		return nil, false, o.NothingIn(from.Namespace)
 	}
-	all, err := o.readPins(ctx, a, c, l, pins)
+	all, err := o.readPins(ctx, a, c, pins)
 	if err != nil { // A write destroys a listed version if max_versions has no room for it.
 		return nil, dsv.KindOf(err) == dsv.KindGone || dsv.KindOf(err) == dsv.KindNotFound, err
 	}
@@ -148,16 +150,16 @@ func (o *ReadOptions) choose(l *listing, from Source) ([]string, error) {
 	if err == nil && from.Narrow != nil {
 		names, err = from.Narrow(names)
 	}
-	return names, cmp.Or(err, l.checkNoneExpired(names))
+	return names, cmp.Or(err, l.checkFaults(names))
 }
 
-func (o *ReadOptions) layersOf(ns string) []string {
+func (o *ReadOptions) givenLayers(ns string) []string {
 	return append(lists.Map(o.Fallbacks, dsv.Namespace.String), strings.Trim(ns, "/"))
 }
 
 // NothingIn returns the error for a namespace that has no secret in any layer.
 func (o *ReadOptions) NothingIn(ns string) error {
-	where := cmp.Or(strings.Join(o.layersOf(ns), ","), "/")
+	where := cmp.Or(strings.Join(o.givenLayers(ns), ","), "/")
 	return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+where+": check the namespace, and the time if you gave one")
 }
 

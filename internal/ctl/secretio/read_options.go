@@ -39,9 +39,7 @@ func (o *ReadOptions) AtFlag(cmd *cobra.Command, usage string) {
 // Get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
 func (o *ReadOptions) Get(ctx context.Context, a *cmdutil.App, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
 	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: o.At.Time, Consistency: o.Consistency})
-	if found.NotFinal {
-		o.warned.Do(func() { a.Note(resolve.NotFinalWarning) })
-	}
+	o.warnIfNotFinal(a, found.NotFinal)
 	if e, ok := errors.AsType[*dsv.Error](err); ok && e.Code == dsv.CodeNotFound && !o.At.IsZero() {
 		dated := *e // The secret may well exist now, so the message names the time that --at stood for.
 		dated.Detail = "the secret had no readable version at " + output.FormatTime(dsv.Time{Time: o.At.Time})
@@ -51,6 +49,12 @@ func (o *ReadOptions) Get(ctx context.Context, a *cmdutil.App, c *client.Client,
 		return found, &dated
 	}
 	return found, err
+}
+
+func (o *ReadOptions) warnIfNotFinal(a *cmdutil.App, isNotFinal bool) {
+	if isNotFinal {
+		o.warned.Do(func() { a.Note(resolve.NotFinalWarning) })
+	}
 }
 
 // SplayUsage is the usage of --splay.

@@ -17,7 +17,9 @@ import (
 // ChangesSecret is OnSecret for a command that writes. It announces the change.
 func ChangesSecret(a *cmdutil.App, cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
 	return OnSecret(a, cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		a.AnnounceChange(p.NS.String())
+		if err := a.AnnounceChange(cmd.Context(), c, p.NS); err != nil {
+			return err
+		}
 		return run(cmd, c, p)
 	})
 }

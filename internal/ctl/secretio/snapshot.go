@@ -20,15 +20,12 @@ import (
 // A snapshot takes two steps. One answer of a node says which version each secret of a namespace has, and those versions
 // are then read by their numbers, in as many requests as their size demands.
 
-// errChanged says that the secrets must be listed again.
-var errChanged = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch,
-	"others keep changing these secrets, so they cannot be read as of one moment: try again, or choose fewer")
-
 // pin is the version of a secret that gives a name its value.
 type pin struct {
 	name    string
 	path    dsv.Path
 	version uint64
+	labels  dsv.Labels
 }
 
 // named returns what was read for a pin, under the path that was asked for. A node must not choose where a value is from.
@@ -42,83 +39,74 @@ func (p pin) named(found dsv.Found) dsv.Found {
 func (o *ReadOptions) pinVersions(
 	ctx context.Context, a *cmdutil.App, c *client.Client, l *listing, names []string,
 ) (map[dsv.Namespace][]pin, error) {
-	own := map[dsv.Namespace][]pin{}
+	pins := map[dsv.Namespace][]pin{}
 	for _, name := range names {
 		p, err := transfer.ResolveName(l.layers[len(l.layers)-1], name)
 		if err != nil {
 			return nil, err
 		}
-		own[p.NS] = append(own[p.NS], pin{name, p, l.secrets[p].Version})
-	}
-	pins := map[dsv.Namespace][]pin{}
-	for ns, group := range own {
-		if listIsEnough := len(l.layers) == 1 && o.At.IsZero() && !l.torn[ns]; !listIsEnough {
-			var err error
-			if group, err = o.locatePins(ctx, a, c, l.layers, group); err != nil {
-				return nil, err
-			}
+		listed := l.secrets[p]
+		next := pin{name, p, listed.Version, listed.Labels}
+		if at, isLocated := l.located[name]; isLocated {
+			next = pin{name, dsv.Path{NS: at.Layer, Key: p.Key}, at.Secret.Version, at.Secret.Labels}
+			o.warnIfNotFinal(a, at.Secret.NotFinal)
 		}
-		for _, p := range group {
-			pins[p.path.NS] = append(pins[p.path.NS], p)
+		pins[next.path.NS] = append(pins[next.path.NS], next)
+	}
+	for ns, group := range pins {
+		if listIsEnough := l.located != nil || o.At.IsZero() && !l.torn[ns]; listIsEnough {
+			continue
+		}
+		group, err := o.pinAgain(ctx, a, c, group)
+		if err != nil {
+			return nil, err
+		}
+		if pins[ns] = group; len(group) == 0 {
+			delete(pins, ns)
 		}
 	}
 	return pins, nil
 }
 
-// locatePins looks up secrets of one namespace of the last layer as dsvctl run does. It drops those that no layer has.
-func (o *ReadOptions) locatePins(ctx context.Context, a *cmdutil.App, c *client.Client, layers []string, group []pin) (pins []pin, _ error) {
-	scope := resolve.Scope{Options: resolve.Options{At: o.At.Time, Consistency: o.Consistency}, NS: group[0].path.NS}
-	for _, layer := range layers[:len(layers)-1] {
-		below, err := transfer.ResolveName(layer, group[0].name)
-		if err != nil {
-			return nil, err
-		}
-		scope.Fallbacks = append(scope.Fallbacks, below.NS)
-	}
-	found, err := locateAtOnce(ctx, c, scope, lists.Map(group, func(p pin) dsv.Key { return p.path.Key }))
+// pinAgain looks up the versions of secrets of one namespace, and drops those that have none.
+func (o *ReadOptions) pinAgain(ctx context.Context, a *cmdutil.App, c *client.Client, group []pin) (pins []pin, _ error) {
+	states, err := statesAtOnce(ctx, c, o.lookup(a), group[0].path.NS, lists.Map(group, func(p pin) dsv.Key { return p.path.Key }))
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range group {
-		at := found[p.path.Key]
-		if at.State.NotFinal {
-			o.warned.Do(func() { a.Note(resolve.NotFinalWarning) })
-		}
-		switch path := (dsv.Path{NS: at.Layer, Key: p.path.Key}); {
-		case at.State.State == dsv.RefFound:
-			err = resolve.CheckFallThrough(a.Note, at.Overrides, at.Layer, o.At.Time)
-			pins = append(pins, pin{p.name, path, at.State.Version})
-		case !at.Layer.IsZero(): // A read of that one secret says why it has no value.
-			_, err = o.Get(ctx, a, c, path, 0)
-			err = cmp.Or(err, error(errChanged))
-		case !o.At.IsZero():
-			err = resolve.CheckNoneLost(at.Overrides...)
-		}
-		if err != nil {
-			return nil, err
+	for i, p := range group {
+		state := states[i]
+		o.warnIfNotFinal(a, state.NotFinal)
+		switch {
+		case state.State == dsv.RefFound:
+			p.version = state.Version
+			pins = append(pins, p)
+		case dsv.Code(state.State) != dsv.CodeNotFound: // A read of that one secret says why it has no value.
+			_, err = o.Get(ctx, a, c, p.path, 0)
+			return nil, cmp.Or(err, error(resolve.ErrChanged))
+		case state.Gone != "" && !o.At.IsZero():
+			return nil, resolve.LostSince(p.path, state.Gone, state.MovedTo)
 		}
 	}
 	return pins, nil
 }
 
-// locateAtOnce is [resolve.Scope.Locate] as of one moment. If the keys need several requests, two rounds must agree.
-func locateAtOnce(ctx context.Context, c *client.Client, scope resolve.Scope, keys []dsv.Key) (map[dsv.Key]resolve.Location, error) {
-	found, err := scope.Locate(ctx, c, keys)
+// statesAtOnce is [resolve.Options.StatesIn] as of one moment. If the keys need several requests, two rounds must agree.
+func statesAtOnce(ctx context.Context, c *client.Client, o resolve.Options, ns dsv.Namespace, keys []dsv.Key) ([]dsv.Reference, error) {
+	states, err := o.StatesIn(ctx, c, ns, keys)
 	if err != nil || len(keys) <= dotenv.MaxSecret {
-		return found, err
+		return states, err
 	}
-	again, err := scope.Locate(ctx, c, keys)
-	agree := func(a, b resolve.Location) bool { return a.Layer == b.Layer && a.State.Version == b.State.Version }
-	if err == nil && !maps.EqualFunc(found, again, agree) {
-		err = errChanged
+	again, err := o.StatesIn(ctx, c, ns, keys)
+	agree := func(a, b dsv.Reference) bool { return a.State == b.State && a.Version == b.Version }
+	if err == nil && !slices.EqualFunc(states, again, agree) {
+		err = resolve.ErrChanged
 	}
-	return found, err
+	return states, err
 }
 
 // readPins reads the pinned versions, by name.
-func (o *ReadOptions) readPins(
-	ctx context.Context, a *cmdutil.App, c *client.Client, l *listing, pins map[dsv.Namespace][]pin,
-) (Snapshot, error) {
+func (o *ReadOptions) readPins(ctx context.Context, a *cmdutil.App, c *client.Client, pins map[dsv.Namespace][]pin) (Snapshot, error) {
 	all := Snapshot{}
 	alone := map[string]pin{}
 	count := output.NoteFunc(a.Note).Counter("read", len(slices.Concat(slices.Collect(maps.Values(pins))...)))
@@ -126,7 +114,7 @@ func (o *ReadOptions) readPins(
 		var batched []pin
 		for _, p := range group {
 			// A batch is always strict, and has no labels.
-			if _, isListed := l.secrets[p.path]; isListed && cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict {
+			if cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict {
 				batched = append(batched, p)
 			} else {
 				alone[p.name] = p
@@ -138,7 +126,7 @@ func (o *ReadOptions) readPins(
 				return nil, err
 			}
 			for i, found := range results {
-				found.Labels = l.secrets[part[i].path].Labels
+				found.Labels = part[i].labels
 				all[part[i].name] = part[i].named(found)
 			}
 			count(len(part))

@@ -19,6 +19,9 @@ func (m *Move) Run(ctx context.Context) error {
 	if len(faults) > 0 {
 		return refusal(faults, "the move is not complete, and this run has purged nothing")
 	}
+	if err := m.Records.Store(ctx, m.Client, m.Note, false); err != nil {
+		return m.interrupted(err)
+	}
 	if faults, err = rotationRecordsFirst(ctx, m.Note, "moved", m.Secrets, m.numRotationRecords, purgeSource); err != nil {
 		return m.interrupted(err)
 	}
@@ -29,6 +32,9 @@ func (m *Move) Run(ctx context.Context) error {
 	}
 	if len(faults) > 0 {
 		return refusal(faults, "the move is not complete for "+output.Pluralize(len(faults), "secret"))
+	}
+	if err := m.vacateEnvironments(ctx); err != nil {
+		return m.interrupted(err)
 	}
 	return nil
 }

@@ -28,12 +28,14 @@ type Move struct {
 
 	// Plan sets these.
 	Secrets        []*MovedSecret
+	Records        Records  // the layers of the environments that move, or whose layers do
 	Warnings       []string // what will be different under the new names
 	Costs          []string // what is lost in access and history; unlike Warnings, it stops no script
 	LosesReaders   bool     // somebody may read an old name, and not the new one
 	ReadersUnknown bool     // the Observer could not query who gains access
 
-	numRotationRecords int // how many of the first Secrets are rotation records that move with their secrets
+	vacated            []dsv.Namespace // the old names of environments
+	numRotationRecords int             // how many of the first Secrets are rotation records that move with their secrets
 }
 
 // MovedSecret is one secret of a Move.
@@ -52,6 +54,14 @@ func (m *Move) movesNamespace() bool { return m.From.Key.IsZero() }
 func (m *Move) Plan(ctx context.Context) error {
 	if err := m.findSecrets(ctx); err != nil {
 		return err
+	}
+	if m.movesNamespace() {
+		if err := m.findEnvironments(ctx); err != nil {
+			return err
+		}
+	}
+	if len(m.Secrets) == 0 && len(m.vacated) == 0 {
+		return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+m.From.NS.String()+": check the name, or whether all have moved already")
 	}
 	if err := m.check(ctx, m.Secrets); err != nil {
 		return err
@@ -110,9 +120,6 @@ func (m *Move) findSecrets(ctx context.Context) error {
 	names, err := source.Names(ctx)
 	if err != nil {
 		return err
-	}
-	if len(names) == 0 {
-		return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+source.Namespace+": check the name, or whether all have moved already")
 	}
 	for _, name := range names {
 		from, err := source.Path(name)

@@ -107,7 +107,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	for _, q := range parts {
 		try := q.EnvRequest
 		for _, v := range q.Values { // A read of version 1 shows whether the secret has ever existed.
-			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
+			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+q.ns.String()+":"+v.Key.String()+"@1)\n"...), true
 		}
 		got, err := preflight.Env(ctx, t.Client, t.Note, q.ns, try)
 		if err != nil || len(got.References) != 2*len(q.Values) {
@@ -122,9 +122,9 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
 				f.Code, f.Detail = dsv.CodeDenied, "needs the read and create rights, or update if it exists"
 			case dsv.Code(r.State) == dsv.CodeExists:
-				f.Detail = "exists already, with another value: " + t.advice("gives it a new version")
+				f.Detail = "exists already, with another value: " + t.Advice("gives it a new version")
 			case r.State == dsv.RefNew && first != dsv.CodeNotFound && !t.Update:
-				f.Detail = "was deleted: " + t.advice("makes it again")
+				f.Detail = "was deleted: " + t.Advice("makes it again")
 			}
 			if rows = append(rows, r); f.Detail != "" {
 				faults = append(faults, f)
@@ -142,8 +142,8 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	return &Plan{Rows: rows, target: t, requests: parts}, nil
 }
 
-// advice suggests flags for a secret that already exists. update describes what --update would do with it.
-func (t Target) advice(update string) string {
+// Advice suggests flags for a secret that already exists. update describes what --update would do with it.
+func (t Target) Advice(update string) string {
 	if t.Selects {
 		return "--missing, --only or --except leaves it alone; --update " + update
 	}

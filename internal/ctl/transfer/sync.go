@@ -143,7 +143,7 @@ func (s *Sync) Run(ctx context.Context) error {
 		s.Note("the import is not complete. Run the same command again to continue")
 		return err
 	}
-	for _, step := range []func(context.Context) ([]dsv.Fault, error){s.syncSettings, s.changedMeanwhile} {
+	for _, step := range []func(context.Context) ([]dsv.Fault, error){s.syncSettings, s.syncEnvironments, s.changedMeanwhile} {
 		more, err := step(ctx)
 		if err != nil {
 			return err

@@ -198,8 +198,8 @@ func TestReferences(t *testing.T) {
 
 func TestAssignments(t *testing.T) {
 	f := parse(t, []byte("A=1\n\nexport B=\"secret(X)\"\nC\nD='\n'\nE=enc('x')\nF='secret(n:F@2)'\nG=a-secret(G)\nH=enc(H)secret(H)\n"))
-	want := []Assignment{{Name: "A", Line: 1, Plain: true}, {Name: "B", Line: 3}, {Name: "C", Line: 4, NameOnly: true}, {Name: "D", Line: 5, Plain: true},
-		{Name: "E", Line: 7, SelfRef: true}, {Name: "F", Line: 8, SelfRef: true}, {Name: "G", Line: 9}, {Name: "H", Line: 10}}
+	want := []Assignment{{Name: "A", Line: 1, Plain: true}, {Name: "B", Line: 3, Quoted: true}, {Name: "C", Line: 4, NameOnly: true}, {Name: "D", Line: 5, Plain: true, Quoted: true},
+		{Name: "E", Line: 7, SelfRef: true, Quoted: true}, {Name: "F", Line: 8, SelfRef: true, Quoted: true}, {Name: "G", Line: 9}, {Name: "H", Line: 10}}
 	if diff := cmp.Diff(want, f.Assignments()); diff != "" {
 		t.Error(diff)
 	}
