@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -203,9 +204,12 @@ func (f *Follower[T]) reread(ctx context.Context) (_ T, changed bool) {
 	return next, changed
 }
 
-// setFailed reports a failure, unless the one before was of the same kind.
+// setFailed reports a failure, unless the one before was of the same kind and had the same faults.
 func (f *Follower[T]) setFailed(ctx context.Context, err error) {
 	isNew := dsv.CodeOf(err) != dsv.CodeOf(f.lastErr) || dsv.KindOf(err) != dsv.KindOf(f.lastErr)
+	if err != nil && f.lastErr != nil {
+		isNew = isNew || !slices.Equal(dsv.AsError(err).Faults, dsv.AsError(f.lastErr).Faults)
+	}
 	if err != nil && ctx.Err() == nil && isNew {
 		f.Note("dsvctl: %s:", f.StaleNote)
 		f.Report(ctx, err)
