@@ -55,6 +55,10 @@ Exit codes: 0 no difference; 5 some difference.`,
 			return err
 		}
 		changes := envplan.Changes(was.values, now.values)
+		if !was.isLayered && !now.isLayered {
+			clear(was.layers)
+			clear(now.layers)
+		}
 		err = printChanges(a, changes, was.layers, now.layers)
 		if err == nil && len(changes) > 0 {
 			return exit.Error(exit.Conflict)
@@ -106,9 +110,10 @@ type diffSide struct {
 
 // sideValues are the variables of a side.
 type sideValues struct {
-	values map[string]dsv.Secret
-	layers map[string]string // where each comes from, in a named or recorded environment with several layers
-	missed []dsv.Fault       // as for [envplan.Values]
+	values    map[string]dsv.Secret
+	layers    map[string]string // where each comes from
+	isLayered bool              // it is a named or recorded environment with several layers
+	missed    []dsv.Fault       // as for [envplan.Values]
 }
 
 func (o *diffOptions) side(ctx context.Context, a *cmdutil.App, c *client.Client, arg string) (side diffSide, err error) {
@@ -199,8 +204,6 @@ func (side diffSide) read(ctx context.Context, at cmdutil.Instant, mayMiss func(
 	own := cmp.Or(side.ns, a.Settings.Namespace)
 	inherits := slices.ContainsFunc(slices.Collect(maps.Values(got.layers)), func(layer string) bool { return layer != own })
 	isGiven := len(side.fallbacks) > 0 || side.file != nil && len(side.file.Fallbacks) > 0
-	if isGiven && a.Settings.Environment == "" || !isGiven && !inherits {
-		got.layers = nil
-	}
+	got.isLayered = isGiven && a.Settings.Environment != "" || !isGiven && inherits
 	return got, err
 }

@@ -70,10 +70,9 @@ one field with --field.
 		}
 		write := (*client.Client).Create
 		switch {
-		case !hidden.IsZero() && !flags.replaceFields:
-			if _, err := refuseFields(cmd.Context(), c, dsv.Path{NS: hidden, Key: p.Key}); err != nil {
-				return err
-			}
+		case !hidden.IsZero() && !flags.replaceFields && markedJSON(cmd.Context(), c, dsv.Path{NS: hidden, Key: p.Key}):
+			return dsv.E(dsv.KindConflict, dsv.CodeExists,
+				p.Key.String()+" is a JSON object in "+hidden.String()+", whose fields would be hidden: --replace-fields overrides them all")
 		case !flags.update || !hidden.IsZero():
 		case flags.replaceFields:
 			write = (*client.Client).Update

@@ -125,7 +125,10 @@ func (o *storeOptions) check(
 	maps.DeleteFunc(o.overrides, func(p dsv.Path, override secretio.Override) bool { // The source has both layers.
 		return names[dsv.Path{NS: override.Layer, Key: p.Key}] != ""
 	})
-	equal, err := o.overrides.Equal(ctx, target.Client, func(p dsv.Path) dsv.Secret { return all[names[p]] })
+	var equal map[dsv.Path]uint64
+	if o.keepsShared || !o.update { // Otherwise the audit log would show reads that nothing depends on.
+		equal, err = o.overrides.Equal(ctx, target.Client, func(p dsv.Path) dsv.Secret { return all[names[p]] })
+	}
 	if err != nil {
 		return nil, nil, err
 	}
