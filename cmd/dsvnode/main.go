@@ -26,6 +26,7 @@ func newRoot(h process.Hangups) *cobra.Command {
 		bootstrapCommand(),
 		daemon.Command("keeper", h),
 		brokerCommand(h),
+		watchdogCommand(),
 		devCommand(h),
 		probeCommand(),
 	)

@@ -121,22 +121,31 @@ type replicationView struct {
 	ends       map[int32]int64 // of the metadata log, by voter
 }
 
-func (a *Admin) replication(ctx context.Context) (replicationView, error) {
+// describeQuorum returns the state of the log with Kafka's metadata.
+func describeQuorum(ctx context.Context, kafka kmsg.Requestor) (quorum kmsg.DescribeQuorumResponseTopicPartition, _ error) {
 	request := kmsg.NewPtrDescribeQuorumRequest()
 	request.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
-	response, err := request.RequestWith(ctx, a.client)
+	response, err := request.RequestWith(ctx, kafka)
 	if err == nil {
 		err = kerr.ErrorForCode(response.ErrorCode)
 	}
 	if err != nil {
-		return replicationView{}, fmt.Errorf("no majority of the brokers answers: %w", err)
+		return quorum, fmt.Errorf("no majority of the brokers answers: %w", err)
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return replicationView{}, errors.New("the brokers do not describe their quorum")
+		return quorum, errors.New("the brokers do not describe their quorum")
 	}
-	quorum := response.Topics[0].Partitions[0]
+	quorum = response.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(quorum.ErrorCode); err != nil {
-		return replicationView{}, fmt.Errorf("the brokers have no controller: %w", err)
+		return quorum, fmt.Errorf("the brokers have no controller: %w", err)
+	}
+	return quorum, nil
+}
+
+func (a *Admin) replication(ctx context.Context) (replicationView, error) {
+	quorum, err := describeQuorum(ctx, a.client)
+	if err != nil {
+		return replicationView{}, err
 	}
 	metadata, err := kadm.NewClient(a.client).Metadata(ctx)
 	if err != nil {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/sleep"
@@ -65,14 +64,6 @@ func isRefusal(err error) bool {
 	return slices.ContainsFunc([]error{ErrNotDurable, ErrForked, ErrWrongLeader, ErrMayNotElect}, func(refusal error) bool {
 		return errors.Is(err, refusal)
 	})
-}
-
-// alterError names the right that a request of the election has lacked.
-func alterError(err error) error {
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return ErrMayNotElect
-	}
-	return err
 }
 
 type topicPartition struct {
@@ -170,23 +161,28 @@ func (e *elector) readReplicas(ctx context.Context, id kadm.TopicID, p kadm.Part
 		if !slices.Contains(live, broker) {
 			continue
 		}
-		l, err := e.readReplica(ctx, broker, id, p)
+		l, err := readReplica(ctx, e.client.Broker(int(broker)), broker, id, p)
 		if err != nil {
 			return nil, fmt.Errorf("broker %d does not tell what it has: %w", broker, err)
 		}
 		logs = append(logs, l)
 	}
-	if needed := max(1, len(p.Replicas)-minISR+1); len(logs) < needed {
-		return nil, fmt.Errorf("only %d of its %d brokers run, and it takes %d", len(logs), len(p.Replicas), needed)
+	return logs, checkWitnesses(len(logs), len(p.Replicas))
+}
+
+// checkWitnesses fails unless each committed record is on at least one of so many running replicas.
+func checkWitnesses(running, replicas int) error {
+	if needed := max(1, replicas-minISR+1); running < needed {
+		return fmt.Errorf("only %d of its %d brokers run, and it takes %d", running, replicas, needed)
 	}
-	return logs, nil
+	return nil
 }
 
 // chooseLeader returns the first log that covers all others. Failing that, it returns the one with the latest leader
 // epoch, and false.
 func chooseLeader(logs []replicaLog) (_ replicaLog, proven bool) {
 	for _, l := range logs {
-		if lists.Count(logs, l.covers) == len(logs) {
+		if l.coversAll(logs) {
 			return l, true
 		}
 	}
@@ -196,8 +192,8 @@ func chooseLeader(logs []replicaLog) (_ replicaLog, proven bool) {
 }
 
 // checkDurable refuses a topic whose committed records need not be on two disks, even if a service vouches for it.
-func (e *elector) checkDurable(ctx context.Context, topic string) error {
-	described, err := kadm.NewClient(e.client).DescribeTopicConfigs(ctx, topic)
+func (a *Admin) checkDurable(ctx context.Context, topic string) error {
+	described, err := kadm.NewClient(a.client).DescribeTopicConfigs(ctx, topic)
 	if err != nil {
 		return err
 	}
@@ -220,17 +216,12 @@ func (e *elector) checkDurable(ctx context.Context, topic string) error {
 // prefer moves a broker to the front of a partition's replicas, which moves no data.
 func (e *elector) prefer(ctx context.Context, p kadm.PartitionDetail, broker int32) error {
 	others := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return id == broker })
-	var request kadm.AlterPartitionAssignmentsReq
-	request.Assign(p.Topic, p.Partition, append([]int32{broker}, others...))
-	responses, err := kadm.NewClient(e.client).AlterPartitionAssignments(ctx, request)
-	return alterError(cmp.Or(err, responses.Error()))
+	order := Partition{Topic: p.Topic, Number: p.Partition, Replicas: append([]int32{broker}, others...)}
+	return reorder(ctx, e.client, []Partition{order})
 }
 
 // electFirst has Kafka elect the first running replica, whether it is in sync or not. Kafka refuses if the partition
 // has got a leader meanwhile.
 func (e *elector) electFirst(ctx context.Context, p kadm.PartitionDetail) error {
-	var set kadm.TopicsSet
-	set.Add(p.Topic, p.Partition)
-	results, err := kadm.NewClient(e.client).ElectLeaders(ctx, kadm.ElectLiveReplica, set)
-	return alterError(cmp.Or(err, results[p.Topic][p.Partition].Err))
+	return holdElections(ctx, e.client, kadm.ElectLiveReplica, []Partition{{Topic: p.Topic, Number: p.Partition}})
 }

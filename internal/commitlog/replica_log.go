@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // replicaLog describes what one broker has of a partition. Only one leader writes in each leader epoch, and followers
@@ -42,6 +44,10 @@ func (l replicaLog) covers(other replicaLog) bool {
 	return other.end <= max(equal, l.committed) || fork < l.committed
 }
 
+func (l replicaLog) coversAll(logs []replicaLog) bool {
+	return lists.Count(logs, l.covers) == len(logs)
+}
+
 // lastEpoch returns the newest leader epoch in the log, or -1.
 func (l replicaLog) lastEpoch() int32 {
 	last := int32(-1)
@@ -53,19 +59,19 @@ func (l replicaLog) lastEpoch() int32 {
 
 // readReplica asks a broker for its log of a partition without a leader. The broker refuses if the partition has left
 // the leader epoch of p, so the log cannot change between the answers.
-func (a *Admin) readReplica(ctx context.Context, broker int32, id kadm.TopicID, p kadm.PartitionDetail) (replicaLog, error) {
+func readReplica(ctx context.Context, from kmsg.Requestor, broker int32, id kadm.TopicID, p kadm.PartitionDetail) (replicaLog, error) {
 	l := replicaLog{broker: broker, epochEnds: map[int32]int64{}}
 	var err error
-	if l.begin, err = a.replicaOffset(ctx, broker, p, earliest); err != nil {
+	if l.begin, err = replicaOffset(ctx, from, p, earliest); err != nil {
 		return l, err
 	}
-	if l.end, err = a.replicaOffset(ctx, broker, p, latest); err != nil {
+	if l.end, err = replicaOffset(ctx, from, p, latest); err != nil {
 		return l, err
 	}
 	l.committed = l.begin // Only committed records are ever deleted.
 	reached := l.begin
 	for epoch := p.LeaderEpoch; epoch >= 0 && l.begin < l.end; epoch-- {
-		answer, err := a.fetchBeyondEnd(ctx, broker, id, p, epoch)
+		answer, err := fetchBeyondEnd(ctx, from, id, p, epoch)
 		if errors.Is(err, kerr.OffsetOutOfRange) { // The log ends in an earlier epoch.
 			continue
 		}
@@ -90,7 +96,7 @@ func (a *Admin) readReplica(ctx context.Context, broker int32, id kadm.TopicID, 
 // debuggingReplica is the replica id for which a broker reports the offsets of its own log, even if it does not lead.
 const debuggingReplica = -2
 
-func (a *Admin) replicaOffset(ctx context.Context, broker int32, p kadm.PartitionDetail, which int64) (int64, error) {
+func replicaOffset(ctx context.Context, from kmsg.Requestor, p kadm.PartitionDetail, which int64) (int64, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.Partition = p.Partition
 	partition.CurrentLeaderEpoch = p.LeaderEpoch
@@ -98,7 +104,7 @@ func (a *Admin) replicaOffset(ctx context.Context, broker int32, p kadm.Partitio
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.ReplicaID = debuggingReplica
 	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{partition}}}
-	response, err := request.RequestWith(ctx, a.client.Broker(int(broker)))
+	response, err := request.RequestWith(ctx, from)
 	if err != nil {
 		return 0, err
 	}
@@ -111,8 +117,8 @@ func (a *Admin) replicaOffset(ctx context.Context, broker int32, p kadm.Partitio
 
 // fetchBeyondEnd claims to have read an epoch beyond any end. The broker then answers as it does to a follower that
 // must truncate: with its newest epoch up to that one, and the offset at which that ends.
-func (a *Admin) fetchBeyondEnd(
-	ctx context.Context, broker int32, id kadm.TopicID, p kadm.PartitionDetail, epoch int32,
+func fetchBeyondEnd(
+	ctx context.Context, from kmsg.Requestor, id kadm.TopicID, p kadm.PartitionDetail, epoch int32,
 ) (answer kmsg.FetchResponseTopicPartition, _ error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.Partition = p.Partition
@@ -122,7 +128,7 @@ func (a *Admin) fetchBeyondEnd(
 	request := kmsg.NewPtrFetchRequest()
 	request.ReplicaID = -1
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-	response, err := request.RequestWith(ctx, a.client.Broker(int(broker)))
+	response, err := request.RequestWith(ctx, from)
 	if err != nil {
 		return answer, err
 	}

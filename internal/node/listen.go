@@ -39,7 +39,8 @@ func (n *Node) startPeers(ctx context.Context) error {
 		Dial:     n.env.Dial,
 	}
 	if n.creds.id != nil {
-		pool.ServerTLS = hook.WrapTLS(n.creds.id.ServerTLS(n.members.authorize))
+		pool.ServerTLS = hook.WrapTLS(n.creds.id.ServerTLS(n.authorizePeer))
+		pool.Guest = n.answerWatchdog
 		pool.ClientTLS = func(id dsv.NodeID) *tls.Config { return hook.WrapTLS(n.creds.peerTLS(id)) }
 		pool.PeerName = func(cs *tls.ConnectionState) (dsv.NodeID, error) {
 			id, err := identity.PeerID(cs)

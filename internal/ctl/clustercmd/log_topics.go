@@ -4,18 +4,20 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/logadmin"
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
 func logElectCommand(a *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "elect --dir DIR",
+		Use:   "elect [--dir DIR]",
 		Short: "Bring the log back after a power cut, while one broker stays off",
 		Long: `After all brokers have crashed, Kafka may wait for one that does not come back.
 This command compares what the two others have, and makes the one with all
@@ -23,20 +25,37 @@ acknowledged records the leader. It then waits until Kafka takes writes again,
 for up to --timeout (2m by default).
 
 It changes nothing where a partition has a leader, so it is safe to repeat. It
-needs no key and no unsealed node. See docs/runbooks/power-cut.md.
+needs no key and no unsealed node, and as root on a broker's machine no --dir.
+The brokers of dsv-kafka hold this election by themselves where it is provably
+safe. See docs/runbooks/power-cut.md.
 
 Exit codes: 0 success; 5 no broker can be proved to have all records; 7 too few
 brokers run.`,
-		Example: "  dsvctl log elect --dir prod",
+		Example: "  dsvctl log elect --dir prod\n  dsvctl log elect --newest",
 		Args:    cmdutil.Args(0, 0),
 	}
 	newest := c.Flags().Bool("newest", false, "if no broker is known to have all records, elect the one that followed the most recent leader")
-	dirCommand(a, c, func(r *setup.Directory, _ []string) error {
+	withTimeout := func(elect func(context.Context) error) error {
 		a.Waiting.Stop()
 		ctx, cancel := context.WithTimeout(c.Context(), cmp.Or(a.Flags.Timeout, logadmin.ElectionTimeout))
 		defer cancel()
-		return logadmin.Elect(ctx, r, *newest)
+		return elect(ctx)
+	}
+	dirCommand(a, c, func(r *setup.Directory, _ []string) error {
+		return withTimeout(func(ctx context.Context) error { return logadmin.Elect(ctx, r, *newest) })
 	})
+	asOperator := c.RunE
+	c.RunE = func(c *cobra.Command, list []string) error {
+		if c.Flags().Changed("dir") {
+			return asOperator(c, list)
+		}
+		if _, err := os.ReadDir(bundle.BrokerFolder); err != nil {
+			return cmdutil.Usage("--dir is missing: name the directory that dsvctl init made, or run this as root on a broker's machine")
+		}
+		return withTimeout(func(ctx context.Context) error {
+			return logadmin.ElectAsBroker(ctx, bundle.BrokerFolder, *newest, a.Steps())
+		})
+	}
 	return cmdutil.ReportsSteps(a, c)
 }
 

@@ -35,6 +35,10 @@ type PoolConfig struct {
 	ClientTLS func(dsv.NodeID) *tls.Config
 	PeerName  func(*tls.ConnectionState) (dsv.NodeID, error)
 
+	// Guest is offered each accepted connection after its TLS handshake. If the caller is no node, Guest answers it
+	// and returns true, and the pool closes the connection. It may be nil.
+	Guest func(conn net.Conn, state *tls.ConnectionState) bool
+
 	// Stores is called for each connection. It returns errSealed while this node has no open store, and the pool then
 	// makes and accepts no connections.
 	Stores func() (Stores, error)

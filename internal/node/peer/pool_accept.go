@@ -40,6 +40,9 @@ func (p *Pool) startHandshake(raw net.Conn) {
 		m, err := establish(ctx, raw, p.serverHandshake)
 		cancel()
 		p.handshakes.Remove(raw)
+		if errors.Is(err, errGuest) {
+			return
+		}
 		if err != nil {
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return
@@ -62,11 +65,17 @@ func (p *Pool) logRefusal(addr string, err error) {
 	}
 }
 
+// errGuest ends a connection that PoolConfig.Guest has answered.
+var errGuest = errors.New("peer: the caller is no node")
+
 // serverHandshake authenticates both sides of an accepted connection.
 func (p *Pool) serverHandshake(ctx context.Context, raw net.Conn) (*mux, error) {
 	l, err := p.handshake(ctx, raw, tls.Server, p.cfg.ServerTLS)
 	if err != nil {
 		return nil, err
+	}
+	if p.cfg.Guest != nil && p.cfg.Guest(l.nc, &l.state) {
+		return nil, errGuest
 	}
 	h, err := readHello(l.r)
 	if errors.Is(err, errVersion) {

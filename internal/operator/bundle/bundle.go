@@ -68,6 +68,8 @@ type Manifest struct {
 	KeeperPort uint16 `yaml:"keeper_port,omitempty"`
 	// KafkaID is the id with which all brokers format their storage.
 	KafkaID string `yaml:"kafka_id,omitempty"`
+	// WatchedNodes has the peer address of each node by its id, for the watchdog of the machine's broker.
+	WatchedNodes map[string]string `yaml:"watched_nodes,omitempty"`
 	// BackupJob is the job that backs up the machine's node, or nil. It is no folder of the archive, since release 0.5
 	// refuses unknown folders and skips unknown keys.
 	BackupJob *BackupJob `yaml:"backup_job,omitempty"`
@@ -85,6 +87,9 @@ func ValidName(name string) bool { return nameForm().MatchString(name) }
 var (
 	nameForm = lazy.Regexp(`^\w[\w.@+-]{0,79}$`)
 
+	// watchedNodeForm admits nothing that has a meaning in a systemd unit.
+	watchedNodeForm = lazy.Regexp(`^[a-z0-9-]+=[\w.:\[\]-]+:\d+$`)
+
 	// plainPath matches the paths that a systemd unit takes without quotes.
 	plainPath = regexp.MustCompile(`^(/[\w.@+-]+)+$`).MatchString
 )
@@ -100,6 +105,11 @@ func (b *Bundle) Check() error {
 		return fmt.Errorf("%s lacks keeper_port", manifestFile)
 	case b.BackupJob != nil && b.Folders[Node] == nil:
 		return errors.New("it has a backup job, but no node")
+	}
+	for id, address := range b.WatchedNodes {
+		if !watchedNodeForm().MatchString(id + "=" + address) {
+			return fmt.Errorf("watched_nodes has %q with %q, which are no id and address of a node", id, address)
+		}
 	}
 	if err := b.BackupJob.check(); err != nil {
 		return err

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/watchdog"
 )
 
 // ElectionTimeout is how long ElectLeaders should be given, since the brokers may still be starting.
@@ -22,18 +24,36 @@ func Elect(ctx context.Context, d *setup.Directory, newest bool) error {
 		return err
 	}
 	defer admin.Close()
-	d.Printf("log   asking %s", strings.Join(d.Topology.Log.Brokers, ", "))
-	err = admin.Elect(ctx, newest, func(e commitlog.Election) {
+	return elect(ctx, admin, d.Topology.Log.Brokers, newest, d.Out)
+}
+
+// ElectAsBroker is Elect with the settings and the certificate in the folder of an installed broker.
+func ElectAsBroker(ctx context.Context, folder string, newest bool, out io.Writer) error {
+	broker, err := watchdog.LoadBroker(folder)
+	if err != nil {
+		return err
+	}
+	admin, err := broker.Admin()
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	return elect(ctx, admin, broker.Addresses, newest, out)
+}
+
+func elect(ctx context.Context, admin *commitlog.Admin, brokers []string, newest bool, out io.Writer) error {
+	fmt.Fprintf(out, "log   asking %s\n", strings.Join(brokers, ", "))
+	err := admin.Elect(ctx, newest, func(e commitlog.Election) {
 		verdict := "which has all acknowledged records"
 		if !e.Proven {
 			verdict = "which followed the most recent leader. WARNING: it may not have all acknowledged records"
 		}
-		d.Printf("log   %s, partition %d: elected broker %d, %s", e.Topic, e.Partition, e.Leader, verdict)
+		fmt.Fprintf(out, "log   %s, partition %d: elected broker %d, %s\n", e.Topic, e.Partition, e.Leader, verdict)
 	})
 	if err != nil {
 		return electionError(err)
 	}
-	d.Printf("log   every partition has a leader, and takes writes")
+	fmt.Fprintln(out, "log   every partition has a leader, and takes writes")
 	return nil
 }
 

@@ -56,7 +56,10 @@ func (m *Machine) startBroker(ctx context.Context, manifest bundle.Manifest) err
 	case err != nil:
 		return err
 	case !disk.Empty():
-		return m.start(ctx, unit)
+		if err := m.start(ctx, unit); err != nil {
+			return err
+		}
+		return m.restartWatchdog(ctx)
 	case disk == DiskNew && manifest.Hold != "":
 		m.Printf("%s is not started: dsvctl install --dir DIR, without a HOST, formats the brokers of a new cluster. "+
 			"Without SSH, run %s format %s, and install again", unit, brokerTool, manifest.KafkaID)

@@ -48,7 +48,7 @@ type change struct {
 }
 
 // Install gives the machine the users, folders and units of a bundle, and starts its processes. It checks all
-// that it can before it changes anything. It can be repeated, and never restarts a process.
+// that it can before it changes anything. It can be repeated, and restarts no process but a watchdog.
 func (m *Machine) Install(ctx context.Context, b *bundle.Bundle, o Options) error {
 	if b.Renewal {
 		err := m.renew(ctx, b)
@@ -294,6 +294,9 @@ func (m *Machine) apply(ctx context.Context, c *change, manifest bundle.Manifest
 
 	switch c.role {
 	case bundle.Broker:
+		if err := m.writeWatchdog(manifest); err != nil {
+			return err
+		}
 		if exists(m.Path(bundle.BrokerDataDir)) {
 			return nil
 		}

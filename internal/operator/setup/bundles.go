@@ -116,6 +116,15 @@ func (d *Directory) peersOf(m Machine) []string {
 	})
 }
 
+// peerAddresses returns the address at which each node serves the others, by its id.
+func (t *Topology) peerAddresses() map[string]string {
+	addresses := map[string]string{}
+	for _, n := range t.Nodes {
+		addresses[string(n.ID)] = n.Address(n.Ports.Peer)
+	}
+	return addresses
+}
+
 // portOf returns the port of an address that Topology.Check has accepted.
 func portOf(address string) uint16 {
 	_, text, _ := net.SplitHostPort(address)
@@ -158,6 +167,7 @@ func (d *Directory) archive(m Machine, manifest bundle.Manifest) ([]byte, error)
 		case p.role == bundle.Broker:
 			folder[bundle.PropertiesFile] = d.Topology.brokerSettings(p.broker)
 			b.KafkaID = d.Topology.kafkaID()
+			b.WatchedNodes = d.Topology.peerAddresses()
 		case filepath.IsAbs(p.dataDir):
 			b.DataDir = filepath.Clean(p.dataDir)
 		}

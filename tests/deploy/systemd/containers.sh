@@ -1,10 +1,10 @@
 # Containers with a real systemd, for the scripts in this folder. The container NAME has its files in $work/NAME.
 # All containers and $work go when the script ends.
 
-if ! type systemd-nspawn mmdebstrap pgrep ip unzip mkfs.ext4 xfs_io >/dev/null 2>&1; then
+if ! type systemd-nspawn mmdebstrap pgrep ip unzip mkfs.ext4 xfs_io nft >/dev/null 2>&1; then
 	apt-get -qq update
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade \
-		systemd-container mmdebstrap procps iproute2 unzip e2fsprogs xfsprogs >/dev/null
+		systemd-container mmdebstrap procps iproute2 unzip e2fsprogs xfsprogs nftables >/dev/null
 fi
 work=$(mktemp -d)
 declare -A containers=() # The process of systemd-nspawn, by name.
@@ -58,8 +58,12 @@ power_off() {
 	unset "containers[$1]"
 } 2>/dev/null
 
+# A script may replace this, to undo what would keep the containers from ending.
+before_finish() { :; }
+
 finish() {
 	local status=$? name
+	before_finish
 	for name in "${!containers[@]}"; do
 		[ $status = 0 ] || inside "$name" journalctl --no-pager -n 40 -u 'dsv*' || tail -n 20 "$work/$name.log"
 	done

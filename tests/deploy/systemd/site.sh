@@ -77,7 +77,7 @@ make_workstation() {
 	tools/dist/kafka/jars.sh "$work/jars"
 	tools/dist/kafka/deb.sh "$work/jars" "$work"
 	mv "$work"/dsv-kafka_*.deb "$home/dsv-kafka.deb"
-	go build -o "$home/" ./tests/deploy/systemd/{load,meddle,requests}
+	go build -o "$home/" ./tests/deploy/systemd/{leader,load,meddle,requests}
 	cp -r tests/deploy/systemd/workstation.sh tests/kit/within.sh docs "$home"
 	cat "$@" >"$home/steps.sh"
 }

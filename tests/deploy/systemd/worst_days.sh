@@ -2,7 +2,8 @@
 # Usage: worst_days.sh [DAY...]
 #
 # The default installation of site.sh lives through its worst days, under load and with the commands of the manual.
-# The days are functions of this file, and the files *_steps.sh have what the operator does on them.
+# The days are functions of this file and of half_broken.sh, and the files *_steps.sh have
+# what the operator does on them.
 # If the first day is the upgrade, the cluster begins with the release before. The rollback needs that, and ends
 # by raising the format level. With the day stopped_upgrade, which must be the only one, it begins with release 0.5.
 #
@@ -12,6 +13,7 @@ set -Eeuo pipefail
 cd "$(dirname "$0")/../../.."
 script=tests/deploy/systemd/worst_days.sh
 . tests/deploy/systemd/site.sh
+. tests/deploy/systemd/half_broken.sh
 days=${*:-upgrade rollback retention restarts renewal expiry power_cuts lost_place node_disk broker_disk kafka_changed log_lost clock_jump snapshots everything_lost two_copies lost_directory}
 if [[ $days == *rollback* && $days != upgrade* ]]; then
 	echo "$script: a new cluster has a format level from which it cannot roll back: begin with the day upgrade" >&2
@@ -95,6 +97,36 @@ power_cuts() {
 	power_cut vault1 vault3
 }
 
+# cut_for_election leaves vault3 off, and vault1 with a broker that is behind. The watchdog of vault2, which has all
+# records, is held back until release_watchdog.
+cut_for_election() {
+	play leave_behind vault1
+	play hold_watchdog vault2
+	cut_power "${machines[@]}"
+	restore_power vault1 vault2 vault4 vault5
+}
+
+# The chosen broker dies when the other has stood aside, and Kafka is asked for the unclean election all the same.
+broken_election() {
+	cut_for_election
+	play await_watchdog vault1 'stands aside'
+	cut_power vault2
+	play elect_blindly vault1
+	restore_power vault2
+	play release_watchdog vault2
+	play recover_without vault3 vault1
+	restore_power vault3
+	play welcome_back
+}
+
+# With a disk that counts as newly formatted, the election is left to the operator.
+manual_election() {
+	cut_for_election
+	play elect_by_hand vault2
+	restore_power vault3
+	play welcome_back
+}
+
 # A set is still made while one place is lost and another machine is off. vault5 gets a new, empty share when it boots.
 # The restore without a place is part of everything_lost.
 lost_place() {
@@ -176,12 +208,11 @@ lost_directory() { play lose_directory; }
 
 make_system
 make_switch
-make_workstation tests/deploy/systemd/{dead_machine,routine,worst_days,backups,directory}_steps.sh
-if [ "$days" = stopped_upgrade ]; then
-	add_previous_release 0.5
-else
-	add_previous_release
-fi
+make_workstation tests/deploy/systemd/{dead_machine,half_broken,routine,worst_days,backups,directory}_steps.sh
+case $days in
+stopped_upgrade) add_previous_release 0.5 ;;
+upgrade*) add_previous_release ;;
+esac
 for name in "${machines[@]}"; do
 	new_disk "$name"
 	add_machine "$name" "${name#vault}"

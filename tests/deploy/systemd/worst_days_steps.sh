@@ -54,29 +54,42 @@ unseal() {
 	done
 }
 
-writes_or_says() { [ -e running/acknowledged ] || status_says "$1"; }
-
-# recover_without OFF [BEHIND]
+# recover_without OFF [BEHIND] takes no step but to unseal.
 recover_without() {
 	local host running=()
 	for host in vault{1..5}; do
 		[ "$host" = "$1" ] || running+=("$host")
 	done
-	rm -f running/acknowledged
 	within 180 unseal "${running[@]}"
-	within 180 writes_or_says 'dsvctl log elect'
-	if [ ! -e running/acknowledged ]; then
-		cat status
-		sed -n 2p status | grep -q 'a partition has no leader'
-		follow runbooks/power-cut.md 'If one machine stays off' | tee elected
-		[ -z "${2-}" ] || grep -q 'which has all acknowledged records' elected
-	else
-		[ -z "${2-}" ] # With a broker that is behind, Kafka cannot have gone on by itself.
-	fi
 	await_write
+	# With a broker that is behind, Kafka cannot have gone on without the watchdogs.
+	if [ -n "${2-}" ]; then
+		watchdog_said "$2" 'stands aside'
+		watchdog_said "vault$((6 - ${1#vault} - ${2#vault}))" 'is elected'
+	fi
 	for host in "${running[@]}"; do
 		within 60 dsvctl secret get -n team/app GREETING --addr "https://$host:8400"
 	done
+}
+
+watchdog_said() { on "$1" "journalctl --boot --unit dsv-kafka-watchdog | grep -F '$2'"; }
+await_watchdog() { within 120 watchdog_said "$@"; }
+hold_watchdog() { on "$1" 'systemctl mask --quiet --now dsv-kafka-watchdog; sync'; }
+release_watchdog() { on "$1" 'systemctl unmask --quiet dsv-kafka-watchdog; systemctl start dsv-kafka-watchdog'; }
+
+# elect_blindly HOST asks its broker for an unclean election, which must not succeed.
+elect_blindly() { refused 'no election' ./leader -unclean "${1#vault}" prod; }
+
+elect_by_hand() {
+	on "$1" 'echo another disk >/var/lib/dsv-kafka-watchdog/in-sync'
+	release_watchdog "$1"
+	within 180 unseal vault{1,2,4,5}
+	await_watchdog "$1" 'since its disk was formatted'
+	await_watchdog vault1 'restarts, to register again'
+	within 120 status_says 'a partition has no leader'
+	follow runbooks/power-cut.md 'If one machine stays off' | tee elected
+	grep -q 'which has all acknowledged records' elected
+	await_write
 }
 
 welcome_back() {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Usage: deb.sh JARS FOLDER
 #
-# Packs the jars in the folder JARS, their licences and the unit as the Debian package dsv-kafka, into FOLDER.
+# Packs the jars in the folder JARS, their licences and the units as the Debian package dsv-kafka, into FOLDER.
 # It fails if a jar has no licence text of its own and is not named in the file copyright. It needs unzip.
 set -eu
 umask 022
@@ -15,7 +15,7 @@ docs=$root/usr/share/doc/dsv-kafka
 
 install -D -m 0644 -t "$root/usr/share/dsv-kafka" "$jars"/*.jar
 install -D -m 0755 -t "$root/usr/bin" dsv-kafka
-install -D -m 0644 -t "$root/lib/systemd/system" dsv-kafka.service
+install -D -m 0644 -t "$root/lib/systemd/system" dsv-kafka.service dsv-kafka-watchdog.service
 install -D -m 0644 sysusers.conf "$root/usr/lib/sysusers.d/dsv-kafka.conf"
 install -D -m 0755 -t "$root/DEBIAN" postinst prerm
 install -D -m 0644 -t "$docs" copyright ../../../LICENSE
