@@ -1,19 +1,20 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/dsvault/dsv/internal/base/lists"
 )
@@ -38,7 +39,12 @@ func (a *Admin) Direct() (*Direct, error) {
 		port, _ := strconv.Atoi(text)
 		return hostPort(host, int32(port-1))
 	})
-	controllers, err := newClient(cfg)
+	// A controller hangs up on a request for metadata, so the client library must send none. It then retries in vain,
+	// which is all that the backoff affects here.
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Metadata.Int16(), -1)
+	rarely := func(int) time.Duration { return time.Hour }
+	controllers, err := newClient(cfg, kgo.MaxVersions(versions), kgo.RetryBackoffFn(rarely))
 	return &Direct{admin: a, controllers: controllers}, err
 }
 
@@ -93,28 +99,28 @@ func (d *Direct) Survey(ctx context.Context, via int32) (Survey, error) {
 }
 
 // quorum asks the active controller. After a failure it asks all at once, of which only that one answers.
-func (d *Direct) quorum(ctx context.Context) (quorum kmsg.DescribeQuorumResponseTopicPartition, err error) {
+func (d *Direct) quorum(ctx context.Context) (quorum kmsg.DescribeQuorumResponseTopicPartition, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	asked := d.active
-	d.active = 0
-	var mu sync.Mutex
+	answers := make([]kmsg.DescribeQuorumResponseTopicPartition, len(d.admin.cfg.Brokers))
+	errs := make([]error, len(answers))
 	lists.Parallel(d.admin.cfg.Brokers, func(i int, _ string) {
 		id := int32(i + 1)
-		if asked != 0 && id != asked {
+		if d.active != 0 && id != d.active {
 			return
 		}
-		answer, failure := describeQuorum(ctx, d.controller(id))
-		mu.Lock()
-		defer mu.Unlock()
-		if failure == nil {
-			quorum, err, d.active = answer, nil, id
+		if answers[i], errs[i] = describeQuorum(ctx, d.controller(id)); errs[i] == nil {
 			cancel()
-		} else if d.active == 0 {
-			err = failure
 		}
 	})
-	return quorum, err
+	for i, answer := range answers {
+		if errs[i] == nil && len(answer.CurrentVoters) > 0 {
+			d.active = int32(i + 1)
+			return answer, nil
+		}
+	}
+	d.active = 0
+	return quorum, cmp.Or(cmp.Or(errs...), errNoResponse)
 }
 
 // lagOf compares the voters with the newest, which is the controller. All times are by its clock.

@@ -34,11 +34,8 @@ type electionState struct {
 	lastAside time.Time
 }
 
-// interrupt is for a round in which the own broker tells nothing, as when the other one has died.
-func (e *electionState) interrupt() {
-	e.waiting.update(false)
-	e.aside.update(false)
-}
+// interrupt is for a round in which Kafka tells nothing. The chosen broker may have died, and gets its full time again.
+func (e *electionState) interrupt() { e.aside.update(false) }
 
 // watchElection takes this broker's part in an unclean election between two of three brokers:
 //
