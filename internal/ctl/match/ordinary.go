@@ -27,6 +27,10 @@ var (
 
 	// plainWords matches words and small numbers between separators, and no generated text.
 	plainWords = lazy.Regexp(`^[-_./:@, ]*((` + plainWord + `)([-_./:@, ]+|$))*$`)
+	// wordWithNumber matches the passwords that people make up to satisfy a rule, such as Winter-2024.
+	wordWithNumber = lazy.Regexp(`^[A-Z][a-z]{2,}([-._][A-Z]?[a-z]+)*[-._@]\d{2,}$`)
+	// phrase matches a passphrase, a licence key or an app password within a text.
+	phrase = lazy.Regexp(`[A-Za-z]{4,}([- ][A-Za-z]{4,}){2}|[A-Z][a-z]+[-.][A-Z][a-z]+`)
 	// login matches a user with a password, as in alice:sunshine or scott/tiger@db.
 	login = lazy.Regexp(`:[A-Za-z]|[:/].*@`)
 
@@ -100,7 +104,7 @@ func (p Part) IsSetting(key string) bool {
 
 func isSetting(name, value string) bool {
 	switch {
-	case NamesSecret(name):
+	case NamesSecret(name), isTitle(name):
 		return false
 	case commonValues[value], commonModes[value], nobodysHost().MatchString(value):
 		return true
@@ -111,18 +115,27 @@ func isSetting(name, value string) bool {
 	words := wordsOf(name)
 	hintsAtSecret := NamesSecret(value) ||
 		slices.ContainsFunc(words, func(word string) bool { return secretWords[word] })
-	if len(words) == 0 || hintsAtSecret || login().MatchString(value) || !plainWords().MatchString(value) {
+	if len(words) == 0 || hintsAtSecret || wordWithNumber().MatchString(value) || login().MatchString(value) || !plainWords().MatchString(value) {
 		return false
 	}
 	// DB alone may name a database's password, while POSTGRES_DB names the database.
 	last := words[len(words)-1]
-	return settingNames[last] || len(words) > 1 && vagueNames[last]
+	return settingNames[last] || len(words) > 1 && vagueNames[last] && !phrase().MatchString(value)
+}
+
+// isTitle reports whether a name is free text, and so not that of a variable. In a password manager,
+// "Mail Server" names the password of that server, while "Mail Server.username" names its user.
+func isTitle(name string) bool {
+	return strings.ContainsAny(name[strings.LastIndexByte(name, '.')+1:], "% ")
 }
 
 // isPlainAddress reports whether a URL has no place for a secret other than its user. The path of a
 // remote one may be the secret, as with a webhook.
 func isPlainAddress(u *url.URL) bool {
 	if u.RawQuery != "" || u.Fragment != "" || !plainWords().MatchString(u.Host+u.Path) {
+		return false
+	}
+	if phrase().MatchString(u.Host + u.Path) {
 		return false
 	}
 	isLocal := !strings.Contains(u.Host, ".") || nobodysHost().MatchString(u.Host)

@@ -14,7 +14,8 @@ func TestWhatIsNoSecret(t *testing.T) {
 			"DB_HOST=localhost", "ANYTHING=127.0.0.1", "DB_TYPE=postgres", "MODE=development",
 			"QUEUE_DRIVER=beanstalkd", "AWS_REGION=us-east-1", "appName=My Shop", "POSTGRES_DB=shop_dev",
 			"BASE_URL=http://localhost:3000", "CACHE=redis://redis:6379/1", "API=https://api.vendor.com/v1",
-			"ADMIN=admin@example.com", "CACHE=memory",
+			"ADMIN=admin@example.com", "CACHE=memory", "Mail%20Server.username=postmaster",
+			"STACK_NAME=full-stack-fastapi-project", "TZ=America/New_York",
 		},
 		"sample": {
 			"DB_PASSWORD=postgres", "SECRET_KEY=changethis", "JWT_SECRET=secret", "SALT=generateme",
@@ -30,6 +31,9 @@ func TestWhatIsNoSecret(t *testing.T) {
 			"URL=http://localhost/?password=sunshine", "URL=https://Zq81xWv4@example.com",
 			"HOOK=https://ntfy.sh/quiet-topic", "HOOK=http://localhost/hook/Zq81xWv4",
 			"URL=postgres://app:password@localhost/shop?sslpassword=hunter2",
+			"Windows%20Domain=sunshine", "Prod%20DB=postgres-rules", "DOMAIN=Winter-2024", "PROD_DB=Blue-Horse",
+			"MAIL_SERVER=abcd efgh ijkl mnop", "LICENSE_FILE=ABCDE-FGHIJ-KLMNO",
+			"HOOK=http://relay/hook/quiet-amber-falcon", "HOOK=https://quiet-amber-falcon.m.vendor.net",
 		},
 	} {
 		for _, variable := range variables {
