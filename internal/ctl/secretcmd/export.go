@@ -181,7 +181,9 @@ func (o *exportOptions) exportVariables(ctx context.Context, a *cmdutil.App, c *
 		return err
 	}
 	if dialect.IsKubernetes() {
-		encode = func(all transfer.Secrets) ([]byte, error) { return all.EncodeKubernetes(dialect, got.Attributes()) }
+		encode = func(all transfer.Secrets) ([]byte, error) {
+			return all.EncodeKubernetes(dialect.SecretName(), got.Attributes(), a.Note)
+		}
 	}
 	all := got.Values()
 	text, err := encode(all)

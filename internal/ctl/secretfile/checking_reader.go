@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// MaxSize bounds the formats with sections or objects, which can hold a whole vault.
-	MaxSize = 1 << 30
+	// MaxSize bounds the formats with sections or objects, and all files of a folder together.
+	MaxSize = 64 << 20
 	// maxOtherSize bounds .env files, CSV and Java properties.
 	maxOtherSize = 16 << 20
 	// headSize is how much of a file is read to decide which of the two limits applies.

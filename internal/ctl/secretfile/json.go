@@ -53,7 +53,9 @@ func jsonDocuments(text []byte) (roots []*yaml.Node, _ error) {
 			}
 			return nil, jsonError(text, textfile.Line(text, min(int(offset), len(text))), err)
 		}
-		roots = append(roots, root)
+		if roots = append(roots, root); len(roots) > MaxEntries { // No sign stands between them.
+			return nil, &Error{root.Line, tooManyEntries}
+		}
 	}
 }
 

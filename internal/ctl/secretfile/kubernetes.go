@@ -9,7 +9,6 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // child returns the value of a name in an object, or an empty node.
@@ -56,7 +55,6 @@ func (w *walker) manifests(roots []*yaml.Node) {
 	if len(secrets) == 0 {
 		w.fail(roots[0], "this Kubernetes manifest has no Secret: import what kubectl get secret NAME -o yaml prints")
 	}
-	w.Notes = append(w.Notes, "only the type, the data (decoded from base64) and stringData of a Kubernetes Secret are imported")
 	if len(secrets) == 1 {
 		w.secret(secrets[0], nil)
 		return
@@ -76,7 +74,7 @@ func (w *walker) manifests(roots []*yaml.Node) {
 
 // secret reads one Secret. As in Kubernetes, stringData wins over data.
 func (w *walker) secret(secret *yaml.Node, path []string) {
-	labels := w.typeLabel(secret)
+	first := len(w.Fields)
 	seen := map[string]bool{}
 	for _, part := range []string{"stringData", "data"} {
 		values := w.child(secret, part)
@@ -90,28 +88,16 @@ func (w *walker) secret(secret *yaml.Node, path []string) {
 			seen[m.name] = true
 			m.name = dsv.EscapeKey(m.name) // It may begin with a dot, like .dockerconfigjson.
 			f := m.field(path)
-			f.Attributes.Labels = labels
 			if part == "data" && f.Fault == "" {
 				f.decodeBase64("is not base64, as data in a Kubernetes Secret must be: put plain text under stringData")
 			}
 			w.Fields = append(w.Fields, f)
 		}
 	}
-}
-
-// KubernetesTypeLabel is the label in which each value of a Kubernetes Secret keeps its type, unless that is Opaque.
-const KubernetesTypeLabel = "dsv.kubernetes-type"
-
-func (w *walker) typeLabel(secret *yaml.Node) dsv.Labels {
-	kind := w.child(secret, "type")
-	if kind.Value == "" || kind.Value == dotenv.OpaqueSecret || kind.ShortTag() == "!!null" {
-		return dsv.Labels{}
+	labels := w.labelsOf(secret, w.Fields[first:])
+	for i := range w.Fields[first:] {
+		w.Fields[first+i].Attributes.Labels = labels
 	}
-	labels, err := dsv.LabelsOf(map[string]string{KubernetesTypeLabel: kind.Value})
-	if err != nil {
-		w.fail(kind, "the type of the Secret is too long, or has a control character: correct it")
-	}
-	return labels
 }
 
 func (f *Field) decodeBase64(fault string) {

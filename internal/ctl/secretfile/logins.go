@@ -32,7 +32,7 @@ var lastPassNonURLs = []string{"http://sn", "http://group", "http://"}
 
 // These bound the parts of a key, so that they fit dsv.MaxName together.
 const (
-	maxTitleKey = 150
+	maxTitleKey = 110
 	maxKeyPart  = 40
 )
 
@@ -44,6 +44,8 @@ type login struct {
 	csvRow
 	namespace []string
 	key       string
+	title     string            // the key before [separate] has changed it
+	identity  string            // all details as one text
 	details   map[string]string // by their suffixes
 }
 
@@ -72,7 +74,7 @@ func (t *csvTable) logins() Content {
 		}
 	}
 	if renamed := separate(entries); renamed > 0 {
-		c.Notes = append(c.Notes, fmt.Sprintf("%d entries share a title within their folder, so their names end with the user or a number", renamed))
+		c.Notes = append(c.Notes, fmt.Sprintf("%d entries share a title within their folder, so their names end with the user, the URL or a number", renamed))
 	}
 	for _, l := range entries {
 		path := func(key string) []string { return append(slices.Clip(l.namespace), key) }
@@ -128,6 +130,9 @@ func (t *csvTable) login(row csvRow, suffixes map[int]string) login {
 		key = address.Host
 		isComplete = title == strings.TrimSpace(l.details["url"])
 	}
+	for i, level := range l.namespace {
+		l.namespace[i] = fittingLevel(level)
+	}
 	l.key = keyPart(key, maxTitleKey)
 	if strings.Trim(key, "./:") == "" {
 		l.key = "untitled"
@@ -135,7 +140,20 @@ func (t *csvTable) login(row csvRow, suffixes map[int]string) login {
 	if title != "" && (!isComplete || dsv.Unescape(l.key) != key) {
 		l.details[titleSuffix] = title
 	}
+	l.title = l.key
+	l.identity = fmt.Sprint(l.details) // It sorts the names.
 	return l
+}
+
+// fittingLevel returns a level of a folder or a title as a namespace can have it.
+func fittingLevel(level string) string {
+	switch {
+	case strings.Trim(level, ".") == "":
+		return "_" + level
+	case len(level) > dsv.MaxName:
+		return keyPart("_"+dsv.Unescape(level), dsv.MaxName)[1:] // Only a key escapes a leading dot.
+	}
+	return level
 }
 
 // keyPart spells as much of a text as fits into most bytes of a key.
@@ -155,31 +173,70 @@ func keyPart(text string, most int) string {
 }
 
 // separate changes keys until no two entries have a name in common, and returns how many it has changed.
-// It prefers the user to a number, which depends on the order of the rows.
+// No key depends on the order of the rows, or a later import would give one entry the password of another.
 func separate(entries []login) (renamed int) {
-	count := map[string]int{}
-	for _, l := range entries {
-		count[l.name(l.key)]++
-	}
+	slices.SortFunc(entries, compareLogins)
+	extendShared(entries, func(l login, _, _ int) string { return l.details["username"] })
+	extendShared(entries, func(l login, _, _ int) string { return hostOf(l.details["url"]) })
+	// With the total in it, no number passes to another entry when one is added or removed.
+	extendShared(entries, func(_ login, rank, total int) string { return fmt.Sprintf("%dof%d", rank, total) })
 	taken := map[string]bool{}
 	lastNumber := map[string]int{}
+	isExtended := func(l login) int { return min(len(l.key)-len(l.title), 1) }
+	// An entry's own title comes before a name that was made up.
+	slices.SortStableFunc(entries, func(a, b login) int { return isExtended(a) - isExtended(b) })
 	for i, l := range entries {
-		stem := l.key
-		if user := l.details["username"]; user != "" && count[l.name(l.key)] > 1 {
-			stem += keyPart("-"+user, maxKeyPart)
-		}
-		key := stem
+		key := l.key
 		for slices.ContainsFunc(l.names(key), func(name string) bool { return taken[name] }) {
-			lastNumber[l.name(stem)]++
-			key = stem + "-" + strconv.Itoa(1+lastNumber[l.name(stem)])
+			lastNumber[l.name(l.key)]++
+			key = l.key + "-" + strconv.Itoa(1+lastNumber[l.name(l.key)])
 		}
 		for _, name := range l.names(key) {
 			taken[name] = true
 		}
-		if key != l.key {
+		if key != l.title {
 			renamed++
 		}
 		entries[i].key = key
 	}
+	slices.SortFunc(entries, func(a, b login) int { return a.line - b.line })
 	return renamed
+}
+
+// compareLogins orders entries by what they hold. The password, which changes most often, counts last.
+func compareLogins(a, b login) int {
+	if order := strings.Compare(a.title, b.title); order != 0 {
+		return order
+	}
+	return cmp.Or(strings.Compare(a.identity, b.identity), slices.Compare(a.cells, b.cells))
+}
+
+// extendShared appends a text to each key that several entries have. rank counts among the total of those, from 1.
+func extendShared(entries []login, textOf func(l login, rank, total int) string) {
+	type group struct{ namespace, key, title string }
+	groupOf := func(l login) group { return group{l.name(""), l.key, l.title} }
+	total := map[group]int{}
+	for _, l := range entries {
+		total[groupOf(l)]++
+	}
+	rank := map[group]int{}
+	for i, l := range entries {
+		g := groupOf(l)
+		if total[g] == 1 {
+			continue
+		}
+		rank[g]++
+		if text := textOf(l, rank[g], total[g]); text != "" {
+			entries[i].key += keyPart("-"+text, maxKeyPart)
+		}
+	}
+}
+
+// hostOf returns the host of a URL, or "". Any other part may be secret.
+func hostOf(address string) string {
+	parsed, err := url.Parse(strings.TrimSpace(address))
+	if err != nil {
+		return ""
+	}
+	return parsed.Host
 }

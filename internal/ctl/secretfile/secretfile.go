@@ -146,17 +146,14 @@ func isCutPEM(value string) bool {
 	return strings.HasPrefix(strings.TrimLeft(value, `"'`), "-----BEGIN ") && !strings.Contains(value, "-----END ")
 }
 
-// maxPropertiesLines bounds the memory for a file of many short lines.
-const maxPropertiesLines = 250_000
-
 // Read reads a text in UTF-8, in any format but Env. The error is an [*Error].
 func Read(text []byte, format Format) (Content, error) {
 	if err := checkDepth(text, format); err != nil {
 		return Content{}, err
 	}
 	text = normalize(text)
-	if format == Properties && bytes.Count(text, []byte("\n")) > maxPropertiesLines {
-		return Content{}, &Error{maxPropertiesLines + 1, "the file has more than 250,000 lines, the limit for Java properties: split it"}
+	if err := checkEntries(text, format); err != nil {
+		return Content{}, err
 	}
 	var notes []string
 	if format == Properties && !utf8.Valid(text) {

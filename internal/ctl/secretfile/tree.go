@@ -26,7 +26,7 @@ type walker struct {
 
 // readDocuments reads the documents of a file of size bytes.
 func readDocuments(roots []*yaml.Node, size int, format Format) (Content, error) {
-	w := &walker{format: format, budget: aliasBudget + size*fieldCost/2}
+	w := &walker{format: format, budget: aliasBudget + min(size*fieldCost/2, 2*MaxSize)}
 	isPlain := format == format.Syntax()+plainSuffix
 	switch outputs := toolOutputsOf(roots); {
 	case !isPlain && outputs != nil:
@@ -97,7 +97,7 @@ func (w *walker) members(object *yaml.Node, depth int) (all []member) {
 		}
 		seen[key.Value] = true
 	}
-	if w.budget < 0 {
+	if w.budget < 0 || len(w.Fields) > MaxEntries {
 		w.fail(object, tooManyAliases)
 		return nil
 	}

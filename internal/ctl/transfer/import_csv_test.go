@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -19,15 +20,17 @@ func TestExportsOfPasswordManagers(t *testing.T) {
 			"Root/My%20Web:db=p"},
 		{"LastPass", "url,username,password,totp,extra,name,grouping,fav\nhttp://sn,,,,a &amp; b,n,a\\b,0\n", "a/b:n.notes=a &amp; b"},
 		{"Chrome", "name,url,username,password,note\nh,,ann,1\nh,,bob@h,2,\nh,,ann,3\nh,,ann,3\n",
-			"h-ann=1 h-ann-2=3 h-ann-2.username=ann h-ann.username=ann h-bob%40h=2 h-bob%40h.username=bob@h"},
+			"h-ann-1of2=1 h-ann-1of2.username=ann h-ann-2of2=3 h-ann-2of2.username=ann h-bob%40h=2 h-bob%40h.username=bob@h"},
 		{"Firefox", "url,username,password,httpRealm,formActionOrigin,guid,timeCreated\nhttps://h:8443,,p,,,{1},1\n",
 			"h%3A8443=p h%3A8443.url=https://h:8443"},
 		{"Safari", "Title,URL,Username,Password,Notes,OTPAuth\nh (u),,,p,,otpauth://x\n,,,q,,\n",
 			"h%20%28u%29=p h%20%28u%29.totp=otpauth://x untitled=q"},
 		{"a title like another's cell", "name,password,url\na,p,u\na.url,q,\n", "a=p a.url=u a.url-2=q"},
 		{"a folder that leads up", "folder,name,password\n../x,a,p\n", "_../x:a=p"},
+		{"a title that leads up", "name,password\n../x,p\n", "_..:x=p"},
+		{"a long folder", "folder,name,password\n" + strings.Repeat("ä", 60) + ",a,p\n", strings.Repeat("%C3%A4", 42) + ":a=p"},
 		{"a long title", "name,password\n" + strings.Repeat("ä", 60) + ",p\n",
-			strings.Repeat("%C3%A4", 25) + "=p " + strings.Repeat("%C3%A4", 25) + ".title=" + strings.Repeat("ä", 60)},
+			strings.Repeat("%C3%A4", 18) + "=p " + strings.Repeat("%C3%A4", 18) + ".title=" + strings.Repeat("ä", 60)},
 	} {
 		for _, text := range []string{c.text, "\ufeff" + strings.ReplaceAll(c.text, "\n", "\r\n")} {
 			if got, said := importFile("-", text); got != c.want {
@@ -53,5 +56,30 @@ func TestColumnsOfCSV(t *testing.T) {
 		if got != c.want || !strings.Contains(said, c.says) || strings.Contains(said, "hush") {
 			t.Errorf("%.60q as %q gives %q, and says %.300s", c.text, c.format, got, said)
 		}
+	}
+}
+
+func TestNoNameDependsOnTheOrderOfRows(t *testing.T) {
+	rows := []string{
+		"db,https://a,app,A,", "db,https://b,app,B,", "db,,ann,C,", "db-ann,,,D,",
+		"pin,,,F,bank", "pin,,,E,door", "x,u,,G,", "x.url,,,H,",
+	}
+	imported := func() string {
+		got, _ := importFile("-", "name,url,username,password,note\n"+strings.Join(rows, "\n"))
+		return " " + got + " "
+	}
+	first := imported()
+	for _, want := range []string{"db-app-a=A", "db-app-b=B", "db-ann-2=C", "db-ann=D", "pin-1of2=F", "pin-2of2=E"} {
+		if !strings.Contains(first, " "+want+" ") {
+			t.Errorf("%s lacks %s", first, want)
+		}
+	}
+	slices.Reverse(rows)
+	if again := imported(); again != first {
+		t.Errorf("the reversed rows give %s, want %s", again, first)
+	}
+	rows = append(rows, "pin,,,I,alarm")
+	if more := imported(); strings.Contains(more, "of2") {
+		t.Errorf("a new entry has passed the names of others on: %s", more)
 	}
 }

@@ -123,7 +123,7 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"a.yaml", "old: !dsv/secret [x, {expires: 2020-01-01T00:00:00Z}]\n", "refused", "has expired"},
 		{"a.env", "HOST=db\nURL=postgres://${HOST}/app\n", "refused", "is built from other variables"},
 		{"a.env", "A='" + strings.Repeat("$", 500_001) + "'", "refused", "500,000 of the characters"},
-		{"a.properties", strings.Repeat("a=b\n", 250_001), "refused", "250,000 lines"},
+		{"a.properties", strings.Repeat("a=b\n", 250_001), "refused", "250,000 entries"},
 		{"a.csv", "name,value\n" + strings.Repeat("a,\n", 2*maxFaults), "refused", "after 1000 faults"},
 	} {
 		if got, said := importFile(c.name, c.text); got != c.want || !strings.Contains(said, c.says) {

@@ -112,7 +112,7 @@ func ParseDialect(s string) (Dialect, error) {
 	case dialects[i] == smart:
 		return Dialect{}, nil
 	default:
-		return Dialect{dialects[i], cmp.Or(name, "env")}, nil
+		return Dialect{dialects[i], name}, nil
 	}
 }
 
