@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
+	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
@@ -84,8 +85,8 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 			t.Note("WARNING: %s renews only the original, so the value in %s may stop working", renewer, p)
 			with.Labels = withoutLabels(with.Labels, dsv.RenewedByLabel, attachment.RotationRecordLabel)
 		}
-		if t.CopiedFrom != "" { // The owner of the source must not decide what programs at the target load.
-			with.Labels = withoutLabels(with.Labels, dotenv.AllowLoaderLabel)
+		if t.CopiedFrom != "" { // The owner of the source must not decide what programs at the target load, or where its values go.
+			with.Labels = withoutLabels(with.Labels, dotenv.AllowLoaderLabel, secretfile.KubernetesNamespace)
 		}
 		op := storeOp(t.Note, p, all[name], with)
 		hasRoom := q != nil && len(q.Values) < dsv.MaxBatchOps && q.labeled < dsv.MaxLabeledOps &&
