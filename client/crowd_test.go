@@ -86,7 +86,8 @@ func TestABusyClusterGetsEachCallOnceOnFewConnections(t *testing.T) {
 		{ms, ms, 1},
 		{time.Second, time.Second, 2},
 		{3 * time.Second, 3 * time.Second, 3},
-		{5 * time.Second, 5 * time.Second, 4},
+		{5 * time.Second, 5 * time.Second, 3},
+		{10 * time.Second, time.Second, 4},
 		{10 * ms, 2 * time.Second, 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {

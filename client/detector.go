@@ -21,7 +21,8 @@ const (
 	initialSuspectDelay = 150 * time.Millisecond
 	// recheckInterval is the least time between two comparisons for one try.
 	recheckInterval = 500 * time.Millisecond
-	// probePatience is long, because each further node that is probed costs a busy cluster a handshake.
+	// probePatience is long, and doubles with each node that outlasts it, because each further node that is probed
+	// costs a busy cluster a handshake.
 	probePatience = 2 * time.Second
 	// A node counts as slower if it stays silent this many times as long as another took to answer a probe.
 	silenceFactor = 3
@@ -37,6 +38,7 @@ type detector struct {
 	mu         sync.Mutex
 	avgLatency time.Duration        // a moving average over handshakes, probes and calls; 0 before the first
 	probes     map[readiness]*probe // those that are running
+	lastProbed time.Time            // when a probe last ended
 }
 
 // readiness is the question whether a node can serve reads, or writes.
@@ -96,6 +98,7 @@ func (d *detector) watch(ctx context.Context, q *call, f *runningTry, others []r
 
 // findFaster probes the nodes in turn, and returns the first that is ready, unless the suspected node ends its silence.
 func (d *detector) findFaster(ctx context.Context, nodes []readiness, silent func() bool) (uint32, bool) {
+	patience := probePatience
 	for _, node := range nodes {
 		if !silent() {
 			break
@@ -107,7 +110,8 @@ func (d *detector) findFaster(ctx context.Context, nodes []readiness, silent fun
 				sleep.For(ctx, silenceFactor*time.Since(p.began))
 				return node.index, silent()
 			}
-		case <-time.After(probePatience - time.Since(p.began)):
+		case <-time.After(patience - time.Since(p.began)):
+			patience *= 2
 		case <-ctx.Done():
 		}
 	}
@@ -134,8 +138,16 @@ func (d *detector) probe(node readiness) *probe {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.probes, node)
+		d.lastProbed = time.Now()
 	}()
 	return p
+}
+
+// allAreSlow reports whether other nodes are being probed, and none has answered or failed since a time.
+func (d *detector) allAreSlow(since time.Time) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.probes) > 0 && d.lastProbed.Before(since)
 }
 
 func (d *detector) isReady(ctx context.Context, node readiness) bool {
@@ -145,6 +157,7 @@ func (d *detector) isReady(ctx context.Context, node readiness) bool {
 	}
 	q := newReadCall("probe", http.MethodGet, "", route)
 	q.header.Set("User-Agent", d.c.userAgent())
+	q.keepsConnecting = func() bool { return true }
 	_, err := d.c.try(ctx, d.c.endpoints[node.index], q)
 	return err == nil
 }

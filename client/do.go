@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -46,6 +47,10 @@ type call struct {
 	// refusalsNotStored means that the log keeps no refusal under the idempotency key. So the refusal of one try does
 	// not show the outcome of an earlier one.
 	refusalsNotStored bool
+
+	// keepsConnecting is asked when the time of a try ends before it has a connection. It may be nil. Where all nodes
+	// are equally slow, a new handshake would only queue behind this one.
+	keepsConnecting func() bool
 
 	extraTime time.Duration // is added to both timeouts
 	valueNS   dsv.Namespace // the namespace of the values in the body; zero if it cannot have any
@@ -108,12 +113,18 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := c.cfg.AttemptTimeout + q.extraTime
-	timeout := time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })
+	var isConnected atomic.Bool
+	timeout := time.AfterFunc(limit, func() {
+		if isConnected.Load() || q.keepsConnecting == nil || !q.keepsConnecting() {
+			cancel(context.DeadlineExceeded)
+		}
+	})
 	defer timeout.Stop()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) {
 			timeout.Reset(limit)
+			isConnected.Store(true)
 			q.resent, sent = q.resent || sent, true
 		},
 	})

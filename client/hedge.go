@@ -162,6 +162,8 @@ func (h *hedge) start(ctx context.Context, index uint32) {
 	ctx, f.cancel = context.WithCancel(httptrace.WithClientTrace(ctx, h.trace(f)))
 	q := *h.q
 	q.header = q.header.Clone()
+	began := time.Now()
+	q.keepsConnecting = func() bool { return h.c.detector.allAreSlow(began) }
 	h.tasks.Go(func() {
 		result := h.c.tryAt(ctx, q, index)
 		if f.state.Load() == tryWithdrawn {
