@@ -75,7 +75,9 @@ func TestKeysAtAPrompt(t *testing.T) {
 
 // A prompt has the terminal mark pastes, and turns that off again.
 func TestAPromptHasPastesMarked(t *testing.T) {
-	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=dsv.x"), "secret create -n a K")
+	n := apitest.Serve(t, nil)
+	env := append(os.Environ(), "TERM=xterm", "DSV_ADDR="+n.URL, "DSV_CA="+n.CAFile, "DSV_TOKEN="+n.Token(auth.AllVerbs, ""))
+	control, _, _ := onTerminal(t, env, "secret create -n a K")
 	pty.ReadUntil(t, control, "\x1b[?2004h")
 	if _, err := control.WriteString("\x1b[200~one\rtwo\x1b[201~"); err != nil {
 		t.Fatal(err)

@@ -30,7 +30,11 @@ func TestInitFitsTheSegmentsToTheRetention(t *testing.T) {
 func TestATrimFreesTheDiskOfTheEmbeddedBroker(t *testing.T) {
 	const records, size = 20, 500_000
 	dir := t.TempDir()
-	a := embedded(t, commitlog.BrokerConfig{DataDir: dir}).start()
+	w := embedded(t, commitlog.BrokerConfig{DataDir: dir})
+	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
+		t.Fatal(err)
+	}
+	a := w.start()
 	for range records {
 		a.append(0, strings.Repeat("x", size))
 	}

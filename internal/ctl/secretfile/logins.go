@@ -146,14 +146,14 @@ func (t *csvTable) login(row csvRow, suffixes map[int]string) login {
 }
 
 // fittingLevel returns a level of a folder or a title as a namespace can have it.
-func fittingLevel(level string) string {
+func fittingLevel(segment string) string {
 	switch {
-	case strings.Trim(level, ".") == "":
-		return "_" + level
-	case len(level) > dsv.MaxName:
-		return keyPart("_"+dsv.Unescape(level), dsv.MaxName)[1:] // Only a key escapes a leading dot.
+	case strings.Trim(segment, ".") == "":
+		return "_" + segment
+	case len(segment) > dsv.MaxName:
+		return keyPart("_"+dsv.Unescape(segment), dsv.MaxName)[1:] // Only a key escapes a leading dot.
 	}
-	return level
+	return segment
 }
 
 // keyPart spells as much of a text as fits into most bytes of a key.
