@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -53,20 +52,15 @@ func (m *machine) inheritanceAfter(old *metapb.Inheritance, t *transaction) *met
 	return &metapb.Inheritance{Changes: changes[excess:], Trimmed: old.GetTrimmed() || excess > 0}
 }
 
-// InheritanceOf returns what the row of a namespace's limits records about its layers.
+// InheritanceOf returns the present list of a namespace from the row of its limits, without its changes.
 func InheritanceOf(ns dsv.Namespace, row *metapb.Limits) dsv.Inheritance {
-	out := dsv.Inheritance{Namespace: ns, Inherits: []dsv.Namespace{}, Trimmed: row.GetInheritance().GetTrimmed()}
-	out.Changes = lists.Map(row.GetInheritance().GetChanges(), DescribeInherits)
-	if n := len(out.Changes); n > 0 {
-		out.Recorded = out.Changes[n-1].Recorded
-		out.Inherits = out.Changes[n-1].Inherits
+	out := dsv.Inheritance{Namespace: ns, Inherits: []dsv.Namespace{}}
+	if changes := row.GetInheritance().GetChanges(); len(changes) > 0 {
+		list := changes[len(changes)-1].GetTo()
+		out.Recorded = !list.GetRemoved()
+		out.Inherits = LayersOf(list)
 	}
 	return out
-}
-
-// DescribeInherits returns a change of a list as callers see it.
-func DescribeInherits(c *metapb.InheritsChange) dsv.InheritsChange {
-	return dsv.InheritsChange{At: dsv.TimeOf(c.GetMade().GetAtUs()), Recorded: !c.GetTo().GetRemoved(), Inherits: LayersOf(c.GetTo())}
 }
 
 // EachEnvironment calls visit with every namespace of a partition that has recorded a list.

@@ -267,14 +267,15 @@ func TestRedatingOfLayers(t *testing.T) {
 		w.run([]*metapb.Op{{Kind: metapb.OpKind_SET_LIMITS, Options: &metapb.OpOptions{Metadata: change}}})
 	}
 	w.redate()
-	var changes []dsv.InheritsChange
+	var changes []*metapb.InheritsChange
 	w.read(func(tx store.Txn) {
 		must(0, EachEnvironment(tx, w.p, func(record dsv.Inheritance) error {
-			changes = record.Changes
-			return nil
+			row, err := LookupLimits(tx, w.p, record.Namespace)
+			changes = row.GetInheritance().GetChanges()
+			return err
 		}))(t)
 	})
-	if len(changes) != 2 || !changes[0].At.Before(changes[1].At.Time) || changes[1].At.UnixMicro() >= start+jump {
+	if len(changes) != 2 || changes[0].Made.AtUs >= changes[1].Made.AtUs || changes[1].Made.AtUs >= start+jump {
 		t.Errorf("got %+v", changes)
 	}
 }

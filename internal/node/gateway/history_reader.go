@@ -211,7 +211,7 @@ func (h *historyScan) fillPage(page *history.Page) error {
 func (h *historyScan) addInherits(page *history.Page) error {
 	row, err := meta.LookupLimits(h.tx, h.partition, h.ns)
 	for _, c := range row.GetInheritance().GetChanges() {
-		change := meta.DescribeInherits(c)
+		change := describeInherits(c)
 		page.Add(history.Change{At: change.At, Author: c.GetMade().GetBy(), Inherits: &change})
 	}
 	return err

@@ -205,7 +205,7 @@ func (sec *Secrets) confirmNamespace(ctx context.Context, s *Session, ns dsv.Nam
 func (sec *Secrets) appliedInheritance(ns dsv.Namespace) (dsv.Inheritance, error) {
 	return replica.Read(sec.db, func(tx store.Txn) (dsv.Inheritance, error) {
 		row, err := meta.LookupLimits(tx, sec.partitions.PartitionOf(ns), ns)
-		return meta.InheritanceOf(ns, row), err
+		return describeInheritance(ns, row), err
 	})
 }
 

@@ -9,8 +9,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/layers"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/store"
@@ -50,7 +52,7 @@ func (src *layerSource) Inheritance(_ context.Context, ns dsv.Namespace) (dsv.In
 	}
 	src.touched[ns] = true
 	row, err := meta.LookupLimits(src.tx, src.partitionOf(ns), ns)
-	record := meta.InheritanceOf(ns, row)
+	record := describeInheritance(ns, row)
 	for _, change := range record.Changes {
 		src.changed = max(src.changed, change.At.UnixMicro())
 	}
@@ -163,4 +165,20 @@ func (src *layerSource) unconfirmed() []dsv.Namespace {
 func environmentTooLarge(ns dsv.Namespace, limit string) error {
 	return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
 		fmt.Sprintf("%s has more than %s, which is the most that one read gives: split it, or read the secrets by name", ns, limit))
+}
+
+// describeInheritance returns what the row of a namespace's limits records about its layers, with their changes.
+func describeInheritance(ns dsv.Namespace, row *metapb.Limits) dsv.Inheritance {
+	out := meta.InheritanceOf(ns, row)
+	out.Trimmed = row.GetInheritance().GetTrimmed()
+	out.Changes = lists.Map(row.GetInheritance().GetChanges(), describeInherits)
+	return out
+}
+
+func describeInherits(c *metapb.InheritsChange) dsv.InheritsChange {
+	return dsv.InheritsChange{
+		At:       dsv.TimeOf(c.GetMade().GetAtUs()),
+		Recorded: !c.GetTo().GetRemoved(),
+		Inherits: meta.LayersOf(c.GetTo()),
+	}
 }
