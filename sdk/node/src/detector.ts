@@ -1,0 +1,92 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { newCall } from "./call.ts";
+import { type Endpoint, isSuccess, Try } from "./endpoint.ts";
+
+// docs/reference/api-clients.md states these figures for the clients of all languages.
+const minDelayMs = 50;
+const initialDelayMs = 150;
+const probePatienceMs = 2000;
+const silenceFactor = 3;
+
+interface Probe {
+  attempt: Try;
+  isReady: Promise<boolean>;
+}
+
+/** A pause that only serves a running try, and so must not keep the process alive by itself. */
+function pause(ms: number): Promise<undefined> {
+  return sleep(Math.max(ms, 0), undefined, { ref: false });
+}
+
+/**
+ * Tells a hung node from a busy cluster, which a second request would only slow down. Time alone
+ * cannot do that, so it compares nodes by probing them.
+ */
+export class Detector {
+  #averageMs = 0;
+  readonly #probes = new Map<string, Probe>();
+
+  observe(latencyMs: number): void {
+    this.#averageMs ||= latencyMs;
+    this.#averageMs += (latencyMs - this.#averageMs) / 8;
+  }
+
+  /** How long a node may be silent before it is compared with the others. */
+  get delayMs(): number {
+    return this.#averageMs ? Math.max(minDelayMs, Math.ceil(2 * this.#averageMs)) : initialDelayMs;
+  }
+
+  /** Returns the first of the others that is ready, unless the suspect ends its silence. */
+  async findFaster(
+    suspect: Try,
+    others: readonly Endpoint[],
+    need: "read" | "write",
+    isSilent: () => boolean,
+  ): Promise<Endpoint | undefined> {
+    if (isSilent() && suspect.isSent) {
+      this.#probe(suspect.endpoint, need);
+      await pause(this.delayMs / 2);
+    }
+    let patience = probePatienceMs;
+    for (const other of others) {
+      if (!isSilent()) {
+        break;
+      }
+      const { attempt, isReady } = this.#probe(other, need);
+      const age = () => performance.now() - attempt.began;
+      const answer = await Promise.race([isReady, pause(patience - age())]);
+      if (answer) {
+        await pause(silenceFactor * age());
+        return isSilent() ? other : undefined;
+      }
+      if (answer === undefined) {
+        patience *= 2;
+      }
+    }
+    return undefined;
+  }
+
+  /** Returns the running probe of a node, which calls share, and starts one if there is none. */
+  #probe(endpoint: Endpoint, need: string): Probe {
+    return this.#probes.getOrInsertComputed(`${endpoint.origin} ${need}`, (name) => {
+      const { promise, resolve } = Promise.withResolvers<boolean>();
+      const call = newCall("GET", "/readyz", { for: need });
+      const attempt: Try = new Try(endpoint, call, Infinity, (result) => {
+        this.#probes.delete(name);
+        if (isSuccess(result)) {
+          endpoint.signsOfLife++;
+          this.observe(performance.now() - attempt.began);
+        }
+        resolve(isSuccess(result));
+      });
+      attempt.unref();
+      return { attempt, isReady: promise };
+    });
+  }
+
+  close(): void {
+    for (const { attempt } of this.#probes.values()) {
+      attempt.cancel(new Error("the client was closed"));
+    }
+  }
+}
