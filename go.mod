@@ -2,6 +2,9 @@ module github.com/dsvault/dsv
 
 go 1.27.0
 
+// A dependency of ESLint has Go files.
+ignore node_modules
+
 require (
 	filippo.io/bigmod v0.1.0
 	filippo.io/nistec v0.0.4

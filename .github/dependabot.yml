@@ -27,6 +27,16 @@ updates:
       - dependency-name: org.slf4j:slf4j-simple # Kafka logs nothing through a binding of version 2.
         update-types: [version-update:semver-major]
 
+  - package-ecosystem: npm
+    directories: [/sdk/node]
+    schedule: {interval: weekly}
+    cooldown: {default-days: 7}
+    groups:
+      npm:
+        patterns: ["*"]
+        exclude-patterns:
+          - typescript # typescript-eslint supports a new release only later.
+
   - package-ecosystem: github-actions
     directories: [/]
     schedule: {interval: weekly}

@@ -49,9 +49,8 @@ test("a call goes on in later rounds", async (t) => {
 });
 
 for (const [kind, ...answers] of [
-  ["unavailable", problem(503, "write_quorum")],
-  ["too_many", problem(429, "too_many_requests")],
-  ["unknown_outcome", drop, problem(503, "write_quorum")],
+  ["denied", problem(503, "write_quorum"), problem(429, "too_many"), problem(403, "denied")],
+  ["unknown_outcome", drop, problem(503, "write_quorum"), problem(403, "denied")],
   ["unknown_outcome", inDoubt, problem(403, "denied")],
   ["unknown_outcome", inDoubt, problem(401, "unauthenticated")],
   ["unknown_outcome", fromProxy(503), problem(403, "denied")],
@@ -63,12 +62,21 @@ for (const [kind, ...answers] of [
   ["internal", problem(400, "no_route")],
 ] as const) {
   test(`a write ends as ${kind}`, async (t) => {
-    const nodes = await Promise.all(answers.map((answer) => node(t, answer)));
-    await assert.rejects(connect(t, nodes, { token, timeoutMs: 1000 }).put("a", "K", "v"), {
-      kind,
-    });
+    const client = connect(t, [await node(t, inTurn(...answers))]);
+    await assert.rejects(client.put("a", "K", "v"), { kind });
   });
 }
+
+test("a write that reaches no node had no effect", async (t) => {
+  const closing = {
+    address: await mock.listen(
+      t,
+      createServer((socket) => socket.destroy()),
+    ),
+  };
+  const client = connect(t, [closing], { token, timeoutMs: 300 });
+  await assert.rejects(client.put("a", "K", "v"), { kind: "unavailable", code: "unreachable" });
+});
 
 test("an unknown outcome has the key, and the operation of a single try", async (t) => {
   const only = await node(t, inTurn(inDoubt, problem(403, "denied")));

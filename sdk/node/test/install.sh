@@ -8,8 +8,9 @@ trap 'rm -rf "$app"' EXIT
 cd "$app"
 
 npm pack --loglevel error "$sdk"
+package=$(echo ./dsvault-*.tgz)
 echo '{"type": "module"}' >package.json
-npm install --silent --offline --no-audit --no-fund ./dsvault-*.tgz
+npm install --silent --offline --no-audit --no-fund "$package"
 ln -s "$sdk/node_modules/express" node_modules/express
 
 # The declarations must serve a program that has no types of Node.js.
