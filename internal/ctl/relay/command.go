@@ -41,7 +41,7 @@ in the program that BROWSER names. dsvctl passes the console's requests on to
 any node that answers. So the browser needs neither your token nor the
 cluster's CA.
 
-In a project, the page Compare shows its environments through their layers.
+In a project, the pages also know the layers of its environments.
 
 With an end-to-end context it shows and edits protected secrets, and no node sees
 a value. The audit log, tokens and the cluster's state need an ordinary context.

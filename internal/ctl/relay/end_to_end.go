@@ -138,7 +138,7 @@ func readPost(r *http.Request, body []byte, into any, parameters ...string) (dsv
 func onlyParameters(r *http.Request, known ...string) error {
 	for name := range r.URL.Query() {
 		if !slices.Contains(known, name) {
-			return dsv.Invalid(name, "is not a parameter that dsvctl ui takes in end-to-end mode")
+			return dsv.Invalid(name, "is not a parameter that dsvctl ui takes")
 		}
 	}
 	return nil

@@ -36,19 +36,20 @@ type response struct {
 	offset dsv.Position
 }
 
+// answer returns the response for a result that has no value in it.
+func answer(result any, err error) (response, error) {
+	if err != nil {
+		return response{}, err
+	}
+	body, err := json.Marshal(result)
+	return response{status: http.StatusOK, body: body}, err
+}
+
 var (
 	errNoSession = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this tab is not signed in")
 	errNoTicket  = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "this link was used already, or has expired")
 	errTooLarge  = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the request is incomplete, or larger than 8 MiB")
 )
-
-// Environment is a named environment of the project in which the console was started. Only a tab that is signed in
-// learns of it.
-type Environment struct {
-	Name      string   `json:"name"`
-	Layers    []string `json:"layers"`
-	Elsewhere bool     `json:"elsewhere,omitempty"` // it is in another cluster, which this relay does not reach
-}
 
 // Relay is an http.Handler. It is safe for concurrent use.
 type Relay struct {
@@ -60,7 +61,7 @@ type Relay struct {
 }
 
 // New returns a Relay that browsers reach at host, such as "127.0.0.1:8080". The pages show name as that of the cluster,
-// and compare the environments through their layers.
+// and know the environments of a project besides those that it has recorded.
 func New(host, name string, cluster *client.Client, environments ...Environment) *Relay {
 	rl := &Relay{
 		host:     host,
@@ -74,10 +75,7 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 	rl.mux.HandleFunc("POST /session", rl.signIn)
 	rl.mux.HandleFunc("DELETE /session", rl.signOut)
 	routes := maps.Clone(forwarded)
-	routes["GET /environments"] = func(*client.Client, *http.Request, []byte) (response, error) {
-		body, err := json.Marshal(map[string]any{"environments": append([]Environment{}, environments...)})
-		return response{status: http.StatusOK, body: body}, err
-	}
+	maps.Copy(routes, projectLayers(environments).routes())
 	routes["POST "+console.ParsePath+"{name}"] = parse
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
@@ -164,8 +162,8 @@ func proxy(c *client.Client, r *http.Request, body []byte) (got response, err er
 
 // parse answers without the cluster, since the text may have values that no node may see.
 func parse(_ *client.Client, r *http.Request, body []byte) (response, error) {
-	answer, err := console.Parse(r.PathValue("name"), body)
-	return response{status: http.StatusOK, body: answer}, err
+	parsed, err := console.Parse(r.PathValue("name"), body)
+	return response{status: http.StatusOK, body: parsed}, err
 }
 
 func bearer(r *http.Request) string {

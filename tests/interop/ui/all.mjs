@@ -13,4 +13,5 @@ import "./pages.mjs";
 import "./rights.mjs";
 import "./domains.mjs";
 import "./protected.mjs";
+import "./layers.mjs";
 import "./outage.mjs";

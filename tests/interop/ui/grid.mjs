@@ -157,7 +157,7 @@ test("in a project, the grid compares its environments through their layers", as
   await see(page, "4 present");
 });
 
-test("the grid shows no shared value where dsvctl run refuses it, and warns where that warns", async (t) => {
+test("the grid shows no shared value where dsvctl run refuses it", async (t) => {
   const keys = ["DELETED", "DESTROYED", "PURGED", "RENAMED"];
   await put("deli/base", Object.fromEntries(keys.map((key) => [key, "shared"])));
   await put("deli/prod", Object.fromEntries([...keys, "SHARED"].map((key) => [key, "prod"])));
@@ -170,12 +170,14 @@ test("the grid shows no shared value where dsvctl run refuses it, and warns wher
   const page = await open(t, await startRelay(t, variables, cwd).nextLink());
   await see(page, "Sign out");
   await visit(page, "compare");
-  await see(row(page, "DESTROYED"), "destroyed");
-  assert.doesNotMatch(await row(page, "DESTROYED").innerText(), /deli\/base/);
-  await see(row(page, "PURGED"), "override was purged");
-  await see(row(page, "RENAMED"), "override was moved to deli/prod:OTHER");
+  const losses = { DESTROYED: "destroyed", PURGED: "purged", RENAMED: "moved to deli/prod:OTHER" };
+  for (const [key, loss] of Object.entries(losses)) {
+    await see(row(page, key), `deli/prod:${key} was ${loss}`);
+    assert.doesNotMatch(await row(page, key).innerText(), /from deli\/base/);
+  }
   for (const key of ["DELETED", "SHARED"]) {
-    await see(row(page, key), "from deli/base");
-    assert.doesNotMatch(await row(page, key).innerText(), /override was/);
+    const cells = page.locator("tbody tr").filter({ has: page.getByText(key, { exact: true }) });
+    await see(cells, "from deli/base");
+    assert.doesNotMatch(await cells.innerText(), /reads fail/);
   }
 });

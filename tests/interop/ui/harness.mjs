@@ -58,6 +58,12 @@ export async function put(namespace, values, options = {}, as = token) {
   assert.ok(response.ok(), await response.text());
 }
 
+/** Records the layers below a namespace. */
+export async function inherit(namespace, ...inherits) {
+  const response = await api.put(`${namespaceURL(namespace)}/inherits`, { data: { inherits } });
+  assert.ok(response.ok(), await response.text());
+}
+
 export async function get(namespace, key) {
   const response = await api.get(`${namespaceURL(namespace)}/secrets/${encodeURIComponent(key)}`);
   if (response.status() === 404) return null;

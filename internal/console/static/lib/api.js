@@ -1,6 +1,6 @@
 // Sends requests to the API.
 
-/** @typedef {Record<string, string | number | boolean | undefined>} Query */
+/** @typedef {Record<string, string | string[] | number | boolean | undefined>} Query */
 /**
  * @typedef {{method?: string, query?: Query, body?: object, token?: string, idempotencyKey?: string,
  *   signal?: AbortSignal, timeoutMs?: number}} Options
@@ -31,9 +31,11 @@ export class Problem extends Error {
 /** @param {unknown} error @param {...number} statuses @returns {error is Problem} */
 export const hasStatus = (error, ...statuses) => error instanceof Problem && statuses.includes(error.status);
 
-/** Returns "?a=b", without the parameters that are empty, 0 or false. @param {Query} query */
+/** Returns "?a=b", without the parameters that are empty, 0 or false. A list repeats its name. @param {Query} query */
 export function queryString(query) {
-  const pairs = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value ? [value].flat().map((item) => [name, String(item)]) : [],
+  );
   return pairs.length > 0 ? "?" + new URLSearchParams(pairs) : "";
 }
 

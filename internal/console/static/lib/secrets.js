@@ -69,7 +69,7 @@ export async function liveSecrets(namespace, signal) {
   return new Map([...(await secretsByKey(namespace, signal))].filter(([, name]) => isLive(name)));
 }
 
-/** Reads listed secrets, which may lie in several namespaces. @param {Name[]} names @param {AbortSignal} signal */
+/** Reads listed secrets, which may lie in several namespaces. @param {Path[]} names @param {AbortSignal} signal */
 export async function readListed(names, signal) {
   const reads = [...Map.groupBy(names, (name) => name.namespace)].map(([namespace, group]) =>
     readMany(

@@ -34,7 +34,7 @@
  * @typedef {{author?: string, author_name?: string}} Authored
  * @typedef {Path & {version: number, deleted?: boolean, stolen?: boolean, expires?: string, due?: string,
  *   labels?: Labels, position?: string, changed?: number, last_change?: Authored & {at: string, action: string},
- *   purged?: boolean, gone?: string, moved_to?: string, warning?: string}} Name
+ *   purged?: boolean, fault?: string, former?: Name}} Name
  * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, ttl_seconds?: number,
  *   due?: string, labels?: Labels, valid_from?: string, position?: string}} Found
  * @typedef {{valid_from: string, valid_to: ?string}} Interval

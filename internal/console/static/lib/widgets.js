@@ -26,6 +26,10 @@ export const messageOf = (error) => (error instanceof Error ? error.message : St
 /** @param {unknown} error */
 export const failure = (error) => notice("bad", messageOf(error));
 
+/** @param {string} namespace @param {Error} refusal */
+export const refusedLayers = (namespace, refusal) =>
+  notice("warn", `The secrets that ${showName(namespace)} inherits are not shown. ${refusal.message}.`);
+
 /** @param {string} verb */
 export const needs = (verb) =>
   lacksGateway(verb)

@@ -1,13 +1,12 @@
 // Chooses the namespaces that the grid shows side by side.
 
-/** @import {Visit} from "../lib/types.js" */
+/** @import {Environment, Visit} from "../lib/types.js" */
 import { div, h } from "../lib/dom.js";
 import { environmentsAround, environmentsByParent } from "../lib/environments.js";
 import { form, namespaceChoices, namespaceInput, submit } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
-import { ownLayer, projectEnvironments } from "../lib/project.js";
+import { listWithEnvironments, ownLayer, projectEnvironments, recordedEnvironments } from "../lib/layers.js";
 import { go } from "../lib/routes.js";
-import { listNamespaces } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { plural, showName, spellNamespace } from "../lib/text.js";
 import { badge, deferred, emptyState, heading, link, muted, needs, table } from "../lib/widgets.js";
@@ -28,15 +27,19 @@ export function comparePage({ query: { namespaces = "", left, right, around }, s
   if (!may("list")) return [top, div("card", needs("list"))];
   const named = [...new Set([left, right, ...namespaces.split(",")].filter(Boolean))];
   async function load() {
-    const all = await projectEnvironments(signal);
+    const [all, recorded] = await Promise.all([projectEnvironments(signal), recordedEnvironments(signal)]);
     const environments = all.filter((environment) => !environment.elsewhere);
     const isInProject = around ? environments.some(({ layers }) => layers.some(isInOrBelow(around))) : !named.length;
     const wanted = isInProject ? [...new Set(environments.map(ownLayer))] : named;
     const { chosen, omitted } =
       around && !isInProject
-        ? environmentsAround(around, await listNamespaces(signal, false), MAX_COLUMNS)
+        ? environmentsAround(around, await withoutSharedLayers(recorded, signal), MAX_COLUMNS)
         : { chosen: wanted.slice(0, MAX_COLUMNS), omitted: wanted.length - MAX_COLUMNS };
     const elsewhere = isInProject ? all.filter((environment) => environment.elsewhere) : [];
+    const known = [
+      ...environments,
+      ...recorded.filter((other) => !environments.map(ownLayer).includes(ownLayer(other))),
+    ];
     return [
       div(
         "card",
@@ -46,7 +49,7 @@ export function comparePage({ query: { namespaces = "", left, right, around }, s
       ),
       div(
         "card",
-        deferred(() => (chosen.length > 0 ? grid(chosen, environments, signal) : applications(signal))),
+        deferred(() => (chosen.length > 0 ? grid(chosen, known, signal) : applications(recorded, signal))),
       ),
     ];
   }
@@ -71,9 +74,15 @@ function chooser(chosen, signal) {
   return form(add, div("actions chooser", chips, box, submit("Add", "")), namespaceChoices(signal));
 }
 
-/** @param {AbortSignal} signal */
-async function applications(signal) {
-  const byParent = environmentsByParent(await listNamespaces(signal, false));
+/** Leaves out the layers that no program uses by themselves. @param {Environment[]} recorded @param {AbortSignal} signal */
+async function withoutSharedLayers(recorded, signal) {
+  const shared = new Set(recorded.flatMap(({ layers }) => layers)).difference(new Set(recorded.map(ownLayer)));
+  return (await listWithEnvironments(signal, false)).filter((namespace) => !shared.has(namespace));
+}
+
+/** @param {Environment[]} recorded @param {AbortSignal} signal */
+async function applications(recorded, signal) {
+  const byParent = environmentsByParent(await withoutSharedLayers(recorded, signal));
   const groups = [...byParent].filter(([parent, group]) => parent && group.length > 1);
   if (groups.length === 0)
     return emptyState("Add two or more namespaces", "For example staging and production, before a release.");

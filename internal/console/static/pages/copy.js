@@ -1,4 +1,4 @@
-// The dialog that copies secrets to a namespace which lacks them. It never replaces a live value.
+// The dialog that copies secrets to a namespace which lacks them. It never replaces or overrides a live value.
 
 /** @import {Found, Limits, Name, Operation} from "../lib/types.js" */
 /** @import {Column} from "./grid.js" */
@@ -17,7 +17,7 @@ import {
   select,
   submit,
 } from "../lib/forms.js";
-import { secretsThrough } from "../lib/project.js";
+import { effectOf, secretsThrough } from "../lib/layers.js";
 import { isLive, limitsOf, readListed, secretsByKey, writeInBatches } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { plural, showName, someOf, spellNamespace } from "../lib/text.js";
@@ -30,6 +30,9 @@ export function copyable(source, target, key) {
   return isLive(name) && may("read", name?.namespace, key) && may("create", target.namespace, key);
 }
 
+/** @param {string} namespace */
+const hasAll = (namespace) => new Error(`${showName(namespace)} has all of these keys, and a copy replaces no value.`);
+
 /** Asks where to copy secrets to. @param {string} namespace @param {Name[]} names @param {() => unknown} done @param {AbortSignal} signal */
 export function chooseTarget(namespace, names, done, signal) {
   const source = { namespace, names: new Map(names.map((name) => [name.key, name])) };
@@ -39,7 +42,7 @@ export function chooseTarget(namespace, names, done, signal) {
     const to = spellNamespace(box.value);
     const target = { namespace: to, names: may("list", to) ? await secretsByKey(to, signal) : new Map() };
     const missing = keys.filter((key) => !isLive(target.names.get(key)));
-    if (missing.length === 0) throw new Error(`${showName(to)} has all of these keys, and a copy replaces no value.`);
+    if (missing.length === 0) throw hasAll(to);
     const denied = missing.filter((key) => !copyable(source, target, key));
     if (denied.length > 0) throw new Error(`You may not create ${someOf(denied.map(showName))} in ${showName(to)}.`);
     await openCopier([source, target], target, keys, done, signal);
@@ -52,7 +55,10 @@ export function chooseTarget(namespace, names, done, signal) {
 
 /** @param {Column[]} columns @param {Column} target @param {string[]} keys @param {() => unknown} done @param {AbortSignal} signal */
 export async function openCopier(columns, target, keys, done, signal) {
-  const limits = await limitsOf(target.namespace);
+  const [limits, effect] = await Promise.all([
+    limitsOf(target.namespace),
+    effectOf(target.namespace, "put", keys, signal),
+  ]);
   signal.throwIfAborted();
   const at = columns.indexOf(target);
   const earlierFirst = [...columns.slice(0, at).reverse(), ...columns.slice(at + 1)];
@@ -64,7 +70,11 @@ export async function openCopier(columns, target, keys, done, signal) {
   const list = div("stack choices");
   const copier = submit("");
   const present = keys.filter((key) => isLive(target.names.get(key)));
-  const remaining = new Set(keys.filter((key) => !present.includes(key)));
+  const inherited = keys.filter((key) => !present.includes(key) && effect.override(key)?.layer);
+  const remaining = new Set(keys.filter((key) => !present.includes(key) && !inherited.includes(key)));
+  if (remaining.size === 0) throw hasAll(target.namespace);
+  /** @param {Name} name */
+  const doubtOf = (name) => effect.override(name.key)?.note ?? doubt(name, target);
   /** @type {Set<string>} */
   let chosen = new Set();
 
@@ -74,7 +84,7 @@ export async function openCopier(columns, target, keys, done, signal) {
   }
 
   function offer() {
-    const harmless = offered().filter((name) => keys.length === 1 || !doubt(name, target));
+    const harmless = offered().filter((name) => keys.length === 1 || !doubtOf(name));
     chosen = new Set(harmless.map((name) => name.key));
     show();
   }
@@ -105,19 +115,23 @@ export async function openCopier(columns, target, keys, done, signal) {
     };
     return [
       h("label", { class: "cell name" }, box, showName(name.key)),
-      div("chips", deadlines(name), labelBadges(copiedLabels(name)), muted(doubt(name, target))),
+      div("chips", deadlines(name), labelBadges(copiedLabels(name)), muted(doubtOf(name))),
     ];
   }
 
   async function copy() {
     const source = sources[from.selectedIndex];
-    const [found, names] = await Promise.all([
+    const [found, { names }, now] = await Promise.all([
       readListed(
         [...chosen].flatMap((key) => source.names.get(key) ?? []),
         signal,
       ),
-      secretsThrough(source.environment?.layers ?? [source.namespace], signal),
+      secretsThrough(source.namespace, signal),
+      effectOf(target.namespace, "put", [...chosen], signal),
     ]);
+    const arrived = [...chosen].filter((key) => now.override(key)?.layer).map(showName);
+    if (arrived.length > 0)
+      throw new Error(`${showName(target.namespace)} now inherits ${someOf(arrived)}. Nothing was stored.`);
     const operations = found.map((secret) => creation({ ...secret, labels: names.get(secret.key)?.labels }, limits));
     try {
       await writeInBatches(target.namespace, operations, "Copied", (batch) => {
@@ -150,6 +164,8 @@ export async function openCopier(columns, target, keys, done, signal) {
       field("From", from),
       list,
       present.length > 0 && muted(`Keys that already exist there keep their values: ${someOf(present.map(showName))}.`),
+      inherited.length > 0 && muted(`Keys that it inherits keep their values: ${someOf(inherited.map(showName))}.`),
+      effect.sharing && notice("warn", effect.sharing),
       limitNotes(limits).map((text) => notice("warn", text)),
       muted("A copy has the value, labels, expiry and due date of its source, and does not follow later changes."),
       dialogActions("Cancel", keys.length === 1 && button("Enter another value", enterInstead), copier),

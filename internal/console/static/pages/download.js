@@ -4,6 +4,7 @@
 import { Problem, request } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { closeDialog, dialogActions, field, form, openDialog, select, submit } from "../lib/forms.js";
+import { secretsThrough } from "../lib/layers.js";
 import { namespaceURL } from "../lib/secrets.js";
 import { plural, showName, someOf } from "../lib/text.js";
 import { muted, notice, toast } from "../lib/widgets.js";
@@ -53,7 +54,16 @@ export function openDownload(namespace, names, signal) {
 
 /** @param {string} namespace @param {string[]} keys @param {string} dialect @param {AbortSignal} signal @returns {Promise<string>} */
 async function render(namespace, keys, dialect, signal) {
-  const text = keys.map((key) => `${key}=secret(${key})\n`).join("");
+  const { names, refusal } = await secretsThrough(namespace, signal);
+  if (refusal) throw new Error(`Nothing was downloaded. ${refusal.message}.`);
+  const fault = keys.map((key) => names.get(key)?.fault).find(Boolean);
+  if (fault) throw new Error(`Nothing was downloaded. ${fault}.`);
+  /** @param {string} key */
+  function line(key) {
+    const layer = names.get(key)?.namespace ?? namespace;
+    return `${key}=secret(${layer === namespace ? "" : `${layer}:`}${key})\n`;
+  }
+  const text = keys.map(line).join("");
   try {
     return (await request(namespaceURL(namespace) + "/env", { query: { dialect }, body: { text }, signal })).rendered;
   } catch (error) {

@@ -16,6 +16,7 @@ import {
   timeField,
 } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
+import { effectOf } from "../lib/layers.js";
 import { checkValue } from "../lib/parse.js";
 import { go, reload } from "../lib/routes.js";
 import { Conflict, hadFields, read, write } from "../lib/secrets.js";
@@ -37,6 +38,17 @@ export function editButton(name, title, signal, done = reload) {
 }
 
 /**
+ * Returns the button that gives an environment its own value, if the caller may. An edit of an inherited value would
+ * change all environments that share it.
+ * @param {string} namespace @param {string} key @param {() => unknown} done
+ */
+export function overrideButton(namespace, key, done) {
+  const adder = button("Override", () => openCreator(namespace, key, done), "small");
+  adder.ariaLabel = `Override ${showPath({ namespace, key })}`;
+  return may("create", namespace, key) && adder;
+}
+
+/**
  * @param {string} namespace @param {string} key @param {(path: Path) => unknown} done
  * @param {string} model is a namespace. If the key has had fields there, the new secret gets fields too.
  */
@@ -50,8 +62,23 @@ export async function openCreator(namespace, key = "", done = (path) => go("secr
     autofocus: namespace !== "",
   });
   const content = contentInputs({ json });
+  const warnings = div("stack");
+  let shown = "";
+
+  /** Shows what a new secret does to environments, and reports whether that is news. @param {Path} path */
+  async function warn({ namespace, key }) {
+    const effect = await effectOf(namespace, "put", key ? [key] : []);
+    const texts = [effect.override(key)?.note ?? "", effect.sharing].filter(Boolean);
+    const isNews = texts.some((text) => !shown.includes(text));
+    shown = texts.join(" ");
+    fill(warnings, shown && notice("warn", shown));
+    return isNews;
+  }
+
+  if (namespace) await warn({ namespace, key });
   async function create() {
     const path = { namespace: spellNamespace(namespaceBox.value), key: spellKey(keyBox.value) };
+    if (await warn(path)) return warnings.append(muted("Nothing is stored yet. Press Create again to go on."));
     await store(path.namespace, { op: "create", key: path.key, ...(await content.read()) });
     done(path);
   }
@@ -61,6 +88,7 @@ export async function openCreator(namespace, key = "", done = (path) => go("secr
       create,
       div("fields", field("Namespace", namespaceBox), field("Key", keyBox)),
       content.element,
+      warnings,
       dialogActions("Cancel", submit("Create")),
     ),
   );
@@ -73,7 +101,10 @@ export async function openCreator(namespace, key = "", done = (path) => go("secr
  */
 export async function openEditor(name, signal, done = reload) {
   const readable = may("read", name.namespace, name.key);
-  const secret = readable ? await read(name) : name;
+  const [secret, { sharing }] = await Promise.all([
+    readable ? read(name) : name,
+    effectOf(name.namespace, "put", [], signal),
+  ]);
   signal.throwIfAborted();
   const content = contentInputs(secret);
   const conflict = div("stack");
@@ -113,10 +144,10 @@ export async function openEditor(name, signal, done = reload) {
     }
   }
   const unseen = !readable && notice("warn", "You may not read this value. Saving replaces it, with all its fields.");
-  const rotation = rotationNote(secret);
+  const warnings = [rotationNote(secret), sharing].map((text) => text && notice("warn", text));
   openDialog(
     `Edit ${showPath(name)}`,
-    form(save, unseen, rotation && notice("warn", rotation), content.element, conflict, dialogActions("Cancel", saver)),
+    form(save, unseen, warnings, content.element, conflict, dialogActions("Cancel", saver)),
   );
 }
 

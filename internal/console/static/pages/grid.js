@@ -4,7 +4,7 @@
 /** @import {Tone} from "../lib/widgets.js" */
 import { div, fill, h } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
-import { ownLayer, secretsThrough } from "../lib/project.js";
+import { ownLayer, secretsThrough } from "../lib/layers.js";
 import { MAX_BATCH, isLive, limitsOf, readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { contains, number, showName, showPath } from "../lib/text.js";
@@ -16,18 +16,20 @@ import {
   link,
   lockBadge,
   muted,
+  refusedLayers,
   secretLink,
   table,
   whileBusy,
 } from "../lib/widgets.js";
 import { copyable, openCopier } from "./copy.js";
-import { editButton, openCreator } from "./editor.js";
+import { editButton, openCreator, overrideButton } from "./editor.js";
 import { inlineViewer } from "./value.js";
 
 /**
  * One namespace, with its deleted secrets too. If it is the last layer of an environment, it also has the secrets that
  * the other layers give.
- * @typedef {{namespace: string, names: Map<string, Name>, environment?: Environment, locked?: boolean}} Column
+ * @typedef {{namespace: string, names: Map<string, Name>, environment?: Environment, locked?: boolean,
+ *   refusal?: Error}} Column
  */
 /** Equal values have the same letter, by namespace. @typedef {{key: string, letters: Map<string, string>}} Row */
 
@@ -37,7 +39,9 @@ const TONES = { missing: "bad", shared: "warn", different: "plain", present: "pl
 /** @param {string[]} namespaces @param {Environment[]} environments @param {AbortSignal} signal */
 export async function grid(namespaces, environments, signal) {
   let { columns, rows } = await loadGrid(namespaces, environments, signal);
-  if (rows.length === 0) return emptyState("No secrets that you may list", "Check the names of the namespaces.");
+  const refusals = () => columns.map(({ namespace, refusal }) => refusal && refusedLayers(namespace, refusal));
+  if (rows.length === 0)
+    return [refusals(), emptyState("No secrets that you may list", "Check the names of the namespaces.")];
   const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: show });
   const onlyDifferences = input({ type: "checkbox", onchange: show });
   const onlyShared = input({ type: "checkbox", onchange: show });
@@ -69,7 +73,7 @@ export async function grid(namespaces, environments, signal) {
     const shown = found
       .filter((row) => !onlyDifferences.checked || differs(row, columns))
       .filter((row) => !onlyShared.checked || isShared(row));
-    fill(body, table(["Key", ...namespaces.map(showName), "Result"], shown, cells));
+    fill(body, refusals(), table(["Key", ...namespaces.map(showName), "Result"], shown, cells));
     const heads = body.querySelectorAll("th");
     for (const [i, { namespace, environment, locked }] of columns.entries()) {
       const title = link(environment?.name ?? showName(namespace), "secrets", { namespace }, "name");
@@ -107,27 +111,26 @@ export async function grid(namespaces, environments, signal) {
 
   /** @param {Row} row @param {Column} column */
   function cell({ key, letters }, column) {
-    if (lacks(column, key)) return gap(column, key);
     const name = column.names.get(key);
+    if (name?.fault)
+      return [
+        div("cell gap", badge("reads fail", "bad"), editButton(name, showPath(name), signal, refresh)),
+        muted(name.fault),
+      ];
+    if (lacks(column, key)) return gap(column, key);
     if (!name || !isLive(name)) return muted("no access");
     const title = showPath(name);
     const viewer = may("read", name.namespace, key) ? inlineViewer(name, title, signal) : undefined;
     const isInherited = name.namespace !== column.namespace;
-    const editor = isInherited ? overrider(column, key) : editButton(name, title, signal, refresh);
+    const editor = isInherited
+      ? overrideButton(column.namespace, key, refresh)
+      : editButton(name, title, signal, refresh);
     const tools = div("tools", viewer?.buttons, editor);
     return [
       div("cell", secretLink(name, `v${name.version}`), letterBadge(letters, column.namespace), tools),
       isInherited && muted(origin(name.namespace)),
-      name.warning && [" ", badge(name.warning, "warn")],
       viewer?.display,
     ];
-  }
-
-  /** An edit would change the value for all environments that share it. @param {Column} column @param {string} key */
-  function overrider({ namespace }, key) {
-    const adder = button("Override", () => openCreator(namespace, key, refresh), "small");
-    adder.ariaLabel = `Override ${showPath({ namespace, key })}`;
-    return may("create", namespace, key) && adder;
   }
 
   /** @param {string} layer */
@@ -145,7 +148,7 @@ export async function grid(namespaces, environments, signal) {
       hasSource ? openCopier(columns, target, [key], refresh, signal) : openCreator(namespace, key, refresh);
     const adder = button("Add", add, "small");
     adder.ariaLabel = `Add ${showPath({ namespace, key })}`;
-    const ending = before?.gone === "destroyed" ? "destroyed" : before?.expires ? "expired" : "deleted";
+    const ending = before?.expires ? "expired" : "deleted";
     const state = before?.version ? secretLink(before, ending) : "missing";
     return div("cell gap", state, may("create", namespace, key) && adder);
   }
@@ -190,22 +193,18 @@ async function loadGrid(namespaces, environments, signal) {
   async function loadColumn(namespace) {
     const environment = environments.find((other) => ownLayer(other) === namespace);
     if (!may("list", namespace)) return { namespace, environment, names: new Map() };
-    const [names, limits] = await Promise.all([
-      secretsThrough(environment?.layers ?? [namespace], signal),
-      limitsOf(namespace),
-    ]);
-    return { namespace, environment, names, locked: limits.no_destroy };
+    const [{ names, refusal }, limits] = await Promise.all([secretsThrough(namespace, signal), limitsOf(namespace)]);
+    return { namespace, environment, names, refusal, locked: limits.no_destroy };
   }
   const columns = await Promise.all(namespaces.map(loadColumn));
   const names = columns.flatMap((column) => [...column.names.values()]);
-  const keys = new Set(names.filter((name) => !name.deleted || name.expires || name.gone).map((name) => name.key));
+  const keys = new Set(names.filter((name) => !name.deleted || name.expires || name.fault).map((name) => name.key));
   return { columns, rows: [...keys].sort().map((key) => ({ key, letters: new Map() })) };
 }
 
 /** A key that the caller may not list can exist all the same. @param {Column} column @param {string} key */
-function lacks({ namespace, names, environment }, key) {
-  const layers = environment?.layers ?? [namespace];
-  return !isLive(names.get(key)) && layers.every((layer) => may("list", layer, key));
+function lacks({ namespace, names, refusal }, key) {
+  return !isLive(names.get(key)) && !refusal && may("list", namespace, key);
 }
 
 /** @param {Row} row @param {Column[]} columns */

@@ -24,7 +24,8 @@ import {
 import { protectedNotice } from "./protected.js";
 import { openRollback } from "./rollback.js";
 
-/** @typedef {Authored & {from: string, before: string, changes: {key: string, action: string}[]}} Entry */
+/** @typedef {Authored & {from: string, before: string, changes: ?{key: string, action: string}[], inherits?: Inherits}} Entry */
+/** @typedef {{recorded: boolean, inherits: ?string[]}} Inherits */
 
 const FIRST_KEYS = 8;
 
@@ -81,9 +82,9 @@ async function entryList(namespace, signal) {
 
 /** @param {string} namespace @param {Entry} entry @param {AbortSignal} signal */
 function entryView(namespace, entry, signal) {
-  const { from, before, changes } = entry;
+  const { from, before, changes, inherits } = entry;
   const undo = () => openRollback(namespace, before, `just before ${dateTime(from)}`, signal);
-  const groups = [...Map.groupBy(changes, (change) => change.action)].sort(([a], [b]) => a.localeCompare(b));
+  const groups = [...Map.groupBy(changes ?? [], (change) => change.action)].sort(([a], [b]) => a.localeCompare(b));
   return h(
     "li",
     {},
@@ -94,10 +95,17 @@ function entryView(namespace, entry, signal) {
     ),
     div(
       "pairs",
+      inherits && div("effect", badge("layers", "accent"), layersText(inherits)),
       groups.map(([action, group]) => div("effect", badge(action, TONES[action]), keyList(namespace, group))),
     ),
     mayWrite(namespace) && button("Roll back to before", undo, "small"),
   );
+}
+
+/** @param {Inherits} change */
+function layersText({ recorded, inherits }) {
+  if (!recorded) return "No longer an environment";
+  return `Inherits from ${inherits?.map(showName).join(", ") || "no other namespace"}`;
 }
 
 /** @param {string} namespace @param {{key: string}[]} changes */

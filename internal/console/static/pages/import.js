@@ -7,12 +7,13 @@ import { div, fill, h } from "../lib/dom.js";
 import { rotationNote } from "../lib/effects.js";
 import { splitFields } from "../lib/fields.js";
 import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
+import { effectOf } from "../lib/layers.js";
 import { parseDotenv } from "../lib/parse.js";
 import { go } from "../lib/routes.js";
-import { Conflict, liveSecrets, readMany, write } from "../lib/secrets.js";
+import { Conflict, liveSecrets, readListed, write } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { encodeValue, plural, spellNamespace } from "../lib/text.js";
-import { badge, card, emptyState, heading, muted, table, toast } from "../lib/widgets.js";
+import { badge, card, emptyState, heading, muted, notice, table, toast } from "../lib/widgets.js";
 
 /** @param {Visit} visit */
 export function importPage({ query, signal }) {
@@ -37,8 +38,15 @@ export function importPage({ query, signal }) {
     // The list comes first, since it fails if the namespace has been protected since the sign-in.
     const live = await liveSecrets(namespace, signal);
     const values = await parseDotenv(namespace, file.value, signal);
-    const steps = await plan(namespace, values, live, signal);
-    if (edits === editsBefore) fill(result, confirmation(namespace, steps));
+    const effect = await effectOf(
+      namespace,
+      "put",
+      [...values.keys()].filter((key) => !live.has(key)),
+      signal,
+    );
+    const steps = await plan(namespace, values, live, effect, signal);
+    if (edits === editsBefore)
+      fill(result, effect.sharing && notice("warn", effect.sharing), confirmation(namespace, steps));
   }
 
   const source = form(
@@ -57,21 +65,25 @@ export function importPage({ query, signal }) {
 
 /**
  * @param {string} namespace @param {Map<string, string>} values @param {Map<string, Name>} live
- * @param {AbortSignal} signal @returns {Promise<Step[]>}
+ * @param {Awaited<ReturnType<typeof effectOf>>} effect @param {AbortSignal} signal @returns {Promise<Step[]>}
  */
-async function plan(namespace, values, live, signal) {
+async function plan(namespace, values, live, effect, signal) {
   if (values.size === 0) throw new Error("The file has no variables.");
-  const comparable = [...values.keys()].filter(
-    (key) => values.get(key) && live.has(key) && may("read", namespace, key),
-  );
-  const found = new Map((await readMany(namespace, comparable, signal)).map((secret, i) => [comparable[i], secret]));
+  const comparable = [...values].flatMap(([key, text]) => {
+    const layer = live.has(key) ? namespace : effect.override(key)?.layer;
+    return text && layer && may("read", layer, key) ? [{ namespace: layer, key }] : [];
+  });
+  const found = new Map((await readListed(comparable, signal)).map((secret) => [secret.key, secret]));
 
   return [...values].map(([key, text]) => {
     const value = encodeValue(text);
     const current = found.get(key) ?? live.get(key);
     if (!text) return { key, effect: "left out", tone: "plain", note: "It is empty." };
-    if (!current) return { key, effect: "new", tone: "good", operation: { op: "create", key, value } };
     if (found.get(key)?.value === value) return { key, effect: "same", tone: "plain" };
+    const override = effect.override(key);
+    const creation = { op: "create", key, value };
+    if (override) return { key, effect: "override", tone: "warn", note: override.note, operation: creation };
+    if (!current) return { key, effect: "new", tone: "good", operation: creation };
     const hadFields = found.get(key)?.json;
     const json = hadFields && splitFields(text) !== null;
     const ownExpiry = current.expires && !found.get(key)?.ttl_seconds; // A limit gives the new value its time again.

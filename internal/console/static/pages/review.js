@@ -8,6 +8,7 @@ import { div, h } from "../lib/dom.js";
 import { expiryNote, limitNotes, rotationNote, whitespaceNote } from "../lib/effects.js";
 import { changedFields } from "../lib/fields.js";
 import { closeDialog, dialogActions, form, openDialog, submit } from "../lib/forms.js";
+import { effectOf } from "../lib/layers.js";
 import { Conflict, MAX_BATCH, limitsOf, splitBatches, write } from "../lib/secrets.js";
 import { dateTime, decodeValue, plural, showName } from "../lib/text.js";
 import { badge, messageOf, muted, notice, table, toast } from "../lib/widgets.js";
@@ -35,6 +36,16 @@ export async function review(namespace, on, signal) {
   if (splitBatches(operations).length > 1)
     throw new Error(`One save takes up to ${MAX_BATCH} changes and 4 MiB of values. Undo some, and save them next.`);
 
+  /** @param {string} op */
+  const keysOf = (op) => operations.filter((operation) => operation.op === op).map(({ key }) => key);
+  const [puts, deletes] = await Promise.all([
+    effectOf(namespace, "put", keysOf("create"), signal),
+    effectOf(namespace, "delete", keysOf("delete"), signal),
+  ]);
+  /** @param {Step} step */
+  const cells = (step) =>
+    stepCells(step, puts.override(step.operation.key)?.note, deletes.uncovering(step.operation.key));
+
   const count = plural(changes.length, "change");
   async function save() {
     try {
@@ -57,7 +68,8 @@ export async function review(namespace, on, signal) {
     `Save to ${showName(namespace)}?`,
     form(
       save,
-      table(["Key", "Effect"], steps, stepCells, Infinity),
+      table(["Key", "Effect"], steps, cells, Infinity),
+      puts.sharing && notice("warn", puts.sharing),
       changes.some((change) => !change.deletes) && limitNotes(limits).map((text) => notice("warn", text)),
       changes.length > 1 && muted("All changes are stored together, or none."),
       dialogActions("Back", saver),
@@ -83,23 +95,24 @@ async function plan(changes) {
   return steps;
 }
 
-/** @param {Step} step */
-function stepCells(step) {
+/** @param {Step} step @param {string | undefined} override @param {string} uncovering */
+function stepCells(step, override, uncovering) {
   const { op, key } = step.operation;
   const rotation = rotationNote(step.change.base ?? {});
   return [
     h("code", {}, showName(key)),
     div(
       "pairs",
-      div("effect", badge(...EFFECTS[op]), muted(notes(step).filter(Boolean).join(" "))),
+      div("effect", badge(...EFFECTS[op]), muted(notes(step, uncovering).filter(Boolean).join(" "))),
+      override && notice("warn", override),
       rotation && notice("warn", rotation),
     ),
   ];
 }
 
-/** @param {Step} step */
-function notes({ change: { base, latest, deletes }, operation: { value = "", json } }) {
-  if (deletes) return ["Programs that ask for it get an error. It can be undeleted."];
+/** @param {Step} step @param {string} uncovering */
+function notes({ change: { base, latest, deletes }, operation: { value = "", json } }, uncovering) {
+  if (deletes) return [uncovering || "Programs that ask for it get an error.", "It can be undeleted."];
   const ofValue = !json && whitespaceNote(decodeValue(value) ?? "");
   if (!base)
     return [

@@ -5,7 +5,7 @@
 import { div, fill, h, refill } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
 import { parseDotenv, selectByLabels } from "../lib/parse.js";
-import { readMany } from "../lib/secrets.js";
+import { readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { contains, plural, showName } from "../lib/text.js";
 import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
@@ -29,14 +29,20 @@ export function mentions({ key, labels = {} }, wanted) {
 /** @param {Name} name */
 const readable = ({ namespace, key, deleted }) => !deleted && may("read", namespace, key);
 
-/** An expired secret counts, so that a download or a copy does not silently lack it. @param {Name} name */
-const transferable = (name) => readable({ ...name, deleted: name.deleted && !name.expires });
+/** Reports whether a secret without a value makes reads fail. @param {Name} name */
+const isInTheWay = ({ deleted, expires, fault }) => Boolean(deleted && (expires || fault));
+
+/** A secret that is in the way counts, so that a download or a copy does not silently lack it. @param {Name} name */
+const transferable = (name) => readable({ ...name, deleted: name.deleted && !isInTheWay(name) });
 
 /** @param {(chosen: Name[]) => unknown} run @returns {(chosen: Name[]) => unknown} */
-const unlessExpired = (run) => (chosen) => {
-  const expired = chosen.find((name) => name.deleted);
-  if (!expired) return run(chosen);
-  return toast(`${showName(expired.key)} has expired. Store a new value, delete it, or deselect it.`, "bad");
+const unlessInTheWay = (run) => (chosen) => {
+  const { key, fault } = chosen.find(isInTheWay) ?? {};
+  if (!key) return run(chosen);
+  return toast(
+    fault ? `${fault}.` : `${showName(key)} has expired. Store a new value, delete it, or deselect it.`,
+    "bad",
+  );
 };
 
 /** @param {Name} name */
@@ -71,10 +77,19 @@ export function secretList(namespace, source, ifEmpty, signal) {
   body.onpaste = paste;
   const selection = rowSelection([
     { text: "Reveal", applies: readable, run: reveal },
-    { text: "Copy to…", applies: (name) => transferable(name) && may("create"), run: unlessExpired(copy) },
-    { text: "Download", applies: transferable, run: unlessExpired(download) },
-    { text: "Undelete", applies: undeletable, run: (chosen) => undelete(chosen, refresh).then(selection.clear) },
-    { text: "Delete", applies: deletable, run: remove, classes: "danger" },
+    { text: "Copy to…", applies: (name) => transferable(name) && may("create"), run: unlessInTheWay(copy) },
+    { text: "Download", applies: transferable, run: unlessInTheWay(download) },
+    {
+      text: "Undelete",
+      applies: (name) => name.namespace === namespace && undeletable(name),
+      run: (chosen) => undelete(chosen, refresh).then(selection.clear),
+    },
+    {
+      text: "Delete",
+      applies: (name) => name.namespace === namespace && deletable(name),
+      run: remove,
+      classes: "danger",
+    },
   ]);
   const actions =
     namespace &&
@@ -115,7 +130,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
 
   function show() {
     const found = names.filter((name) => selected.has(name) || mentions(name, filter.value));
-    const shown = found.filter((name) => deleted.checked || !name.deleted || name.expires);
+    const shown = found.filter((name) => deleted.checked || !name.deleted || isInTheWay(name));
     const hidden = found.length - shown.length;
     refill(total, [plural(shown.length, "secret"), hidden > 0 && `, ${hidden} deleted`, !complete && " so far…"]);
     const { items, pinned } = withChanges(shown, names, draftOf(namespace));
@@ -172,12 +187,12 @@ export function secretList(namespace, source, ifEmpty, signal) {
   /** It reads only the values of rows that are on the page. @param {Name[]} chosen */
   async function reveal(chosen) {
     const visible = chosen.flatMap((name) => rows.get(name) ?? []).filter((row) => row.viewer?.display.isConnected);
-    const found = await readMany(
-      namespace,
-      visible.map((row) => row.name.key),
+    const byKey = new Map(visible.map((row) => [row.name.key, row]));
+    for (const found of await readListed(
+      visible.map((row) => row.name),
       signal,
-    );
-    for (const [i, row] of visible.entries()) row.viewer?.show(found[i]);
+    ))
+      byKey.get(found.key)?.viewer?.show(found);
   }
 
   function hideAll() {

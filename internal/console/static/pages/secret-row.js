@@ -20,7 +20,7 @@ import {
   when,
 } from "../lib/widgets.js";
 import { Change, draftOf } from "./draft.js";
-import { editButton } from "./editor.js";
+import { editButton, overrideButton } from "./editor.js";
 import { undeletable, undelete } from "./undelete.js";
 import { inlineViewer } from "./value.js";
 
@@ -39,16 +39,22 @@ export function secretRow(name, list) {
   const value = div("pairs");
   const tools = div("tools");
   const findChange = () => [...draftOf(list.namespace)].find((change) => change.fixedKey === key);
-  const editsInPlace = list.namespace && !name.deleted;
-  const editor = editsInPlace
-    ? may("update", namespace, key) && iconButton("Edit", title, edit)
-    : editButton(name, title, list.signal, list.refresh);
+  const isInherited = list.namespace !== "" && list.namespace !== namespace;
+  const editsInPlace = list.namespace && !name.deleted && !isInherited;
+  const editor = chooseEditor();
   const remover =
     editsInPlace &&
     may("delete", namespace, key) &&
     iconButton("Delete", title, () => begin(new Change(namespace, name, true)));
-  const restorer = undeletable(name) && button("Undelete", () => undelete([name], list.refresh), "small");
+  const own = isInherited ? name.former : name;
+  const restorer = own && undeletable(own) && button("Undelete", () => undelete([own], list.refresh), "small");
   if (restorer) restorer.ariaLabel = `Undelete ${title}`;
+
+  function chooseEditor() {
+    if (editsInPlace) return may("update", namespace, key) && iconButton("Edit", title, edit);
+    if (isInherited && !name.deleted) return overrideButton(list.namespace, key, list.refresh);
+    return editButton(name, title, list.signal, list.refresh);
+  }
 
   async function edit() {
     begin(new Change(namespace, viewer ? await read(name) : name));
@@ -78,13 +84,24 @@ export function secretRow(name, list) {
       fill(value, changeView(change, update, list.signal));
       fill(tools, undoButton(change, title, update));
     } else {
-      fill(value, viewer?.display ?? div("chips", absence(name), restorer));
+      fill(
+        value,
+        viewer?.display ?? div("chips", absence(name), !isInherited && restorer),
+        name.fault && muted(name.fault),
+      );
       fill(tools, viewer?.buttons, editor, remover);
     }
   }
 
   const { note, ...labels } = name.labels ?? {};
-  const marks = div("chips", name.stolen && badge("needs a new value", "bad"), deadlines(name), labelBadges(labels));
+  const origin = isInherited && [badge(`from ${showName(namespace)}`, "accent"), restorer];
+  const marks = div(
+    "chips",
+    origin,
+    name.stolen && badge("needs a new value", "bad"),
+    deadlines(name),
+    labelBadges(labels),
+  );
   const about = div("about", secretLink(name, title), note && div("note muted", note), marks);
   function cells() {
     render();
@@ -97,16 +114,16 @@ export function secretRow(name, list) {
 function lastChange({ version, last_change: last }) {
   return div(
     "last-change muted",
-    div("", `v${version}`, last && [" · ", when(last.at)]),
+    div("", version > 0 && `v${version}`, last && [" · ", when(last.at)]),
     last && div("", "by ", authorOf(last)),
   );
 }
 
 /** @param {Name} name */
-function absence({ deleted, expires, last_change: last }) {
+function absence({ deleted, expires, fault, last_change: last }) {
   if (!deleted) return muted("You may not read it.");
   if (last?.action === "destroyed") return badge("destroyed", "bad");
-  return badge(expires ? "reads fail" : "deleted", "bad");
+  return badge(expires || fault ? "reads fail" : "deleted", "bad");
 }
 
 /** Returns the cells of a change whose key is not in the list. @param {Change} change @param {() => void} update @param {AbortSignal} signal */

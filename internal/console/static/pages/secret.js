@@ -8,6 +8,7 @@ import { hasStatus, request } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
 import { isRotated } from "../lib/effects.js";
 import { dialogActions, field, form, input, openDialog, submit } from "../lib/forms.js";
+import { effectOf } from "../lib/layers.js";
 import { reload } from "../lib/routes.js";
 import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
 import { isProtected, may } from "../lib/session.js";
@@ -116,11 +117,15 @@ async function describe(path, signal) {
 function currentValue(name, signal) {
   const expired = name.expires && daysUntil(name.expires) <= 0;
   if (name.deleted)
-    return notice(
-      "warn",
-      `This secret ${expired ? "has expired" : "is deleted"}. Programs that ask for it get an error. `,
-      "A version can still be read by its number or time, unless that version is deleted too.",
-    );
+    return deferred(async () => {
+      const layer = (await effectOf(name.namespace, "put", [name.key], signal)).override(name.key)?.layer;
+      return notice(
+        "warn",
+        `This secret ${expired ? "has expired" : "is deleted"}. `,
+        layer ? `Its environment takes the value of ${showName(layer)}. ` : "Programs that ask for it get an error. ",
+        "A version can still be read by its number or time, unless that version is deleted too.",
+      );
+    });
   return may("read", name.namespace, name.key) ? valueViewer(name, 0, signal).element : needs("read");
 }
 
@@ -176,8 +181,9 @@ function showRename({ namespace, key }) {
 }
 
 /** @param {Name} name */
-function confirmDelete(name) {
+async function confirmDelete(name) {
   const { namespace, key, version } = name;
+  const { uncovering, sharing } = await effectOf(namespace, "delete", [key]);
   async function remove() {
     await write(namespace, [{ op: "delete", key, if_version: version || undefined, seen: name }]);
     toast("Deleted.");
@@ -187,7 +193,8 @@ function confirmDelete(name) {
     `Delete ${showName(key)}?`,
     form(
       remove,
-      h("p", {}, "Programs that ask for it will get an error. It can be undeleted."),
+      h("p", {}, uncovering(key) || "Programs that ask for it will get an error.", " It can be undeleted."),
+      sharing && notice("warn", sharing),
       h("p", {}, "Its versions stay readable by number or time. To hide a value, use Delete version under Versions."),
       dialogActions("Cancel", submit("Delete", "danger")),
     ),
@@ -221,7 +228,8 @@ function versionActions(name, { version, state, expires, deleted_at: deleted }, 
 }
 
 /** @param {Name} name @param {number} version @param {boolean} current */
-function confirmDeleteVersion(name, version, current) {
+async function confirmDeleteVersion(name, version, current) {
+  const uncovering = current && (await effectOf(name.namespace, "delete", [name.key])).uncovering(name.key);
   async function remove() {
     await write(name.namespace, [{ op: "delete_versions", key: name.key, versions: [version], seen: name }]);
     toast(`Deleted version ${version}.`);
@@ -232,7 +240,13 @@ function confirmDeleteVersion(name, version, current) {
     form(
       remove,
       h("p", {}, "Nobody can read its value then, not even by number or time, until it is undeleted."),
-      current && notice("warn", "This is the current version, so programs that ask for the secret will get an error."),
+      current &&
+        notice(
+          "warn",
+          uncovering
+            ? `This is the current version. ${uncovering}`
+            : "This is the current version, so programs that ask for the secret will get an error.",
+        ),
       dialogActions("Cancel", submit("Delete version", "danger")),
     ),
   );

@@ -3,9 +3,10 @@
 /** @import {Visit} from "../lib/types.js" */
 import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
+import { listThrough, listWithEnvironments } from "../lib/layers.js";
 import { selectByLabels } from "../lib/parse.js";
 import { go } from "../lib/routes.js";
-import { limitsOf, listNamespaces, listWithChanges } from "../lib/secrets.js";
+import { limitsOf, listWithChanges } from "../lib/secrets.js";
 import { isProtected, may, session } from "../lib/session.js";
 import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
 import {
@@ -19,6 +20,7 @@ import {
   link,
   lockBadge,
   muted,
+  refusedLayers,
   table,
 } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
@@ -44,9 +46,10 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   if (!may("list")) return [top, isProtected(namespace) ? protectedNotice(namespace) : openByName(namespace)];
 
   if (here && !isProtected(here)) showLock(top, here);
-  const namespaces = listNamespaces(signal);
+  const namespaces = listWithEnvironments(signal);
   const overview = () =>
-    deferred(async () => namespacesBelow(namespace, await namespaces.catch(() => listNamespaces(signal))));
+    deferred(async () => namespacesBelow(namespace, await namespaces.catch(() => listWithEnvironments(signal))));
+  const layers = div("stack");
   let content;
   if (search) {
     const nothing = () => emptyState("Nothing found", "The search covers names and labels, and never values.");
@@ -54,14 +57,27 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   } else if (isProtected(namespace)) {
     content = protectedNotice(namespace);
   } else if (namespace && may("list", namespace)) {
-    content = secretList(namespace, () => listWithChanges(namespace, signal), overview, signal);
+    const source = () =>
+      listThrough(
+        namespace,
+        (layer) => listWithChanges(layer, signal),
+        (inherits, refusal) => fill(layers, layersView(namespace, inherits, refusal)),
+        signal,
+      );
+    content = secretList(namespace, source, overview, signal);
   } else {
     content = div("card", overview());
   }
   const side = sidebar(namespaces, namespace);
   if (namespace) top.firstElementChild?.after(foldWhenNarrow(side));
   top.classList.add("namespace");
-  return [top, div("browser", side, content)];
+  return [top, layers, div("browser", side, content)];
+}
+
+/** @param {string} namespace @param {string[]} inherits @param {Error} [refusal] */
+function layersView(namespace, inherits, refusal) {
+  const links = inherits.map((layer, i) => [i > 0 && ", ", link(showName(layer), "secrets", { namespace: layer })]);
+  return [links.length > 0 && muted("Inherits from ", links), refusal && refusedLayers(namespace, refusal)];
 }
 
 /** Adds a badge to the heading of a locked namespace. @param {HTMLElement} top @param {string} namespace */
