@@ -3,7 +3,7 @@
 /** @import {Environment, Name} from "./types.js" */
 import { Problem, hasStatus, queryString, request } from "./api.js";
 import { isLive, listNamespaces, listSecrets, namespaceURL } from "./secrets.js";
-import { session } from "./session.js";
+import { may, session } from "./session.js";
 import { number, plural, showName } from "./text.js";
 
 /**
@@ -47,7 +47,8 @@ export async function recordedEnvironments(signal) {
 /** Is listNamespaces with the environments that have no secret of their own. @param {AbortSignal} signal */
 export async function listWithEnvironments(signal, deleted = true) {
   const [namespaces, recorded] = await Promise.all([listNamespaces(signal, deleted), recordedEnvironments(signal)]);
-  return [...new Set([...namespaces, ...recorded.map(ownLayer)])].sort();
+  const listable = recorded.map(ownLayer).filter((namespace) => may("list", namespace)); // A protected one is not.
+  return [...new Set([...namespaces, ...listable])].sort();
 }
 
 /** Returns the layers below a namespace, the lowest first. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<string[]>} */
