@@ -21,7 +21,7 @@ func (c *Cluster) protect(ctx context.Context, prefixes dsv.Protected) (err erro
 	request := auth.TokenRequest{Name: "end-to-end", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names(), EndToEnd: true}
 	if c.mem != nil { // Its first CONFIG has the prefixes.
 		c.protection = protect.Status{Prefixes: prefixes, Fingerprint: c.topo.Cluster.ID}
-		c.endToEndToken, err = c.makeToken(ctx, request)
+		c.endToEndToken, err = c.MakeToken(ctx, request)
 		return err
 	}
 	if err := c.protectInDir(ctx, prefixes); err != nil {
@@ -31,7 +31,7 @@ func (c *Cluster) protect(ctx context.Context, prefixes dsv.Protected) (err erro
 		c.endToEndToken = client.TokenOf(text)
 		return nil
 	}
-	c.endToEndToken, err = c.makeToken(ctx, request)
+	c.endToEndToken, err = c.MakeToken(ctx, request)
 	if err != nil {
 		return err
 	}

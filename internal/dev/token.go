@@ -13,8 +13,8 @@ import (
 // tokenTimeout is long enough for a busy machine, since whoever starts a cluster would rather wait than start again.
 const tokenTimeout = 2 * time.Minute
 
-// makeToken creates a token that is signed with the admin token, and returns its text.
-func (c *Cluster) makeToken(ctx context.Context, r auth.TokenRequest) (dsv.Secret, error) {
+// MakeToken creates a token that is signed with the admin token, and returns its text.
+func (c *Cluster) MakeToken(ctx context.Context, r auth.TokenRequest) (dsv.Secret, error) {
 	cfg := client.Config{Endpoints: c.Endpoints(), Timeout: tokenTimeout}
 	var adminText dsv.Secret
 	if c.mem != nil {

@@ -24,7 +24,7 @@ func (c *Cluster) makeVaultToken(ctx context.Context) error {
 	if c.mem == nil && c.hasVaultTokenFile() {
 		return nil
 	}
-	text, err := c.makeToken(ctx, auth.TokenRequest{Name: "vault-clients", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
+	text, err := c.MakeToken(ctx, auth.TokenRequest{Name: "vault-clients", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
 	if err != nil {
 		return err
 	}

@@ -58,12 +58,21 @@ func newShop(t *testing.T, c *client.Client, root string) *shop {
 
 var newRoutes = regexp.MustCompile(`/(environment[^/]*|inherits|effect)$`)
 
-// ofOldNode returns a client whose nodes lack the routes of environments.
-func ofOldNode(t testing.TB) *client.Client {
+func trustingTransport(t testing.TB) *http.Transport {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(exported("DSV_CA_PEM"))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
 	t.Cleanup(transport.CloseIdleConnections)
+	return transport
+}
+
+func ofOldNode(t testing.TB) *client.Client {
+	return ofOldNodeAs(t, dsv.SecretOf(exported("DSV_TOKEN")))
+}
+
+// ofOldNodeAs returns a client whose nodes lack the routes of environments.
+func ofOldNodeAs(t testing.TB, token dsv.Secret) *client.Client {
+	transport := trustingTransport(t)
 	old := roundTripper(func(r *http.Request) (*http.Response, error) {
 		if newRoutes.MatchString(r.URL.Path) {
 			r = r.Clone(r.Context())
@@ -71,7 +80,7 @@ func ofOldNode(t testing.TB) *client.Client {
 		}
 		return transport.RoundTrip(r)
 	})
-	return must(client.New(client.Config{Endpoints: started.Endpoints(), Token: dsv.SecretOf(exported("DSV_TOKEN")), HTTPClient: &http.Client{Transport: old}}))
+	return must(client.New(client.Config{Endpoints: started.Endpoints(), Token: token, HTTPClient: &http.Client{Transport: old}}))
 }
 
 func (s *shop) inherit(layers ...dsv.Namespace) {
