@@ -31,7 +31,7 @@ type modelSecret struct {
 	movedTo dsv.Path
 }
 
-// layersModel is the manual's rules for layers, without versions, snapshots or any code of the product.
+// layersModel is the rules for layers, without versions, snapshots or any code of the product.
 type layersModel struct {
 	secrets map[dsv.Path]modelSecret
 	records map[dsv.Namespace][]dsv.Namespace
@@ -56,7 +56,6 @@ func (m *layersModel) read(ns dsv.Namespace, given []dsv.Namespace, only string)
 		lower = given
 	}
 	stack := append(slices.Clone(lower), ns)
-	readable := m.readers[len(m.readers)-1]
 	needed := stack
 	keys := modelKeys
 	if only != "" {
@@ -66,7 +65,7 @@ func (m *layersModel) read(ns dsv.Namespace, given []dsv.Namespace, only string)
 		end, _ := m.search(stack, only)
 		needed = stack[max(end, 0):]
 	}
-	if slices.ContainsFunc(needed, func(layer dsv.Namespace) bool { return !slices.Contains(readable, layer) }) {
+	if slices.ContainsFunc(needed, func(layer dsv.Namespace) bool { return !m.mayRead(layer) }) {
 		return refusedForRights
 	}
 	if !isRecorded && len(lower) > 0 && !m.wasUsed(ns) {
@@ -100,11 +99,26 @@ func (m *layersModel) search(stack []dsv.Namespace, key string) (end int, wasLos
 		case purgedAfterDelete:
 			wasLost = wasLost || !isEnvironment
 		case moved:
-			wentDown := secret.movedTo.Key.String() == key && slices.Contains(stack[:i], secret.movedTo.NS)
+			// A reader is not told of a name in a namespace that it may not read.
+			wentDown := slices.Contains(stack[:i], secret.movedTo.NS) && m.mayRead(secret.movedTo.NS)
 			wasLost = wasLost || !wentDown
 		}
 	}
 	return -1, wasLost
+}
+
+// follow points the former names of the secret at from to its new name, which is zero after a purge.
+func (m *layersModel) follow(from, to dsv.Path) {
+	for former, secret := range m.secrets {
+		if secret.fate == moved && secret.movedTo == from {
+			secret.movedTo = to
+			m.secrets[former] = secret
+		}
+	}
+}
+
+func (m *layersModel) mayRead(ns dsv.Namespace) bool {
+	return slices.Contains(m.readers[len(m.readers)-1], ns)
 }
 
 // locksOut reports whether a token could not read a layer that is new in the list of ns.

@@ -152,6 +152,7 @@ func (h *history) destroy(p dsv.Path) {
 
 func (h *history) purge(p dsv.Path) {
 	h.become(p, "purge", h.unlessDeleted(p, purged, purgedAfterDelete))
+	h.model.follow(p, dsv.Path{})
 	h.ok(h.c.Purge(h.Context(), p, nil))
 }
 
@@ -177,12 +178,7 @@ func (h *history) moveAway(p dsv.Path) {
 	to := pick(h, targets...)
 	h.note("move "+p.Key.String(), p.NS, to.NS)
 	h.move(p, to)
-	for former, other := range h.model.secrets { // A former name points to where the secret is after all its moves.
-		if other.fate == moved && other.movedTo == p {
-			other.movedTo = to
-			h.model.secrets[former] = other
-		}
-	}
+	h.model.follow(p, to)
 	h.model.secrets[to] = secret
 	h.model.secrets[p] = modelSecret{fate: moved, writes: secret.writes, movedTo: to}
 }
