@@ -109,7 +109,7 @@ func (g goClient) template(ctx context.Context, q question) string {
 	switch code := dsv.CodeOf(err); {
 	case err == nil:
 		return strings.TrimSpace(env.Rendered)
-	case code == dsv.CodeDenied:
+	case code == dsv.CodeDenied, code == dsv.CodeNotFound:
 		return refusedForFault
 	default:
 		return "refused: " + string(code)
