@@ -196,7 +196,7 @@ func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue
 	}
 	if list := meta.InheritsOf(p.Msg.GetOps()[0]); list != nil {
 		if err := h.server.secrets.checkReaders(ctx, h.session, p.NS, meta.LayersOf(list)); err != nil {
-			return err
+			return refusalOfPrepare(err)
 		}
 	}
 	return h.server.clock.CheckWriteTime(ctx, p)

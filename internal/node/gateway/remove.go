@@ -49,8 +49,13 @@ func (sec *Secrets) checkEndToEndRemove(ctx context.Context, s *Session, p *meta
 			ops = append(ops, dsv.Op{Kind: kind, Key: p.Keys[i], SyncMark: op.GetOptions().GetSyncMark()})
 		}
 	}
-	err := sec.checkRemove(ctx, s, p.NS, ops)
-	if dsv.KindOf(err) == dsv.KindConflict { // A client takes a conflict for one of its transaction id, and tries again.
+	return refusalOfPrepare(sec.checkRemove(ctx, s, p.NS, ops))
+}
+
+// refusalOfPrepare keeps a refusal of a PREPARE from being a conflict, which a client takes for one of its transaction
+// id, so that it tries again.
+func refusalOfPrepare(err error) error {
+	if dsv.KindOf(err) == dsv.KindConflict {
 		return dsv.E(dsv.KindUnprocessable, dsv.CodeOf(err), dsv.AsError(err).Detail)
 	}
 	return err

@@ -106,10 +106,11 @@ func (g goClient) one(ctx context.Context, q question) string {
 
 func (g goClient) template(ctx context.Context, q question) string {
 	env, err := g.c.Env(ctx, q.ns, dsv.EnvRequest{Text: fmt.Appendf(nil, "%s=secret(%[1]s)\n", q.only)}, nil)
-	switch code := dsv.CodeOf(err); {
-	case err == nil:
+	if err == nil {
 		return strings.TrimSpace(env.Rendered)
-	case code == dsv.CodeDenied, code == dsv.CodeNotFound:
+	}
+	switch code := dsv.CodeOf(err); code {
+	case dsv.CodeDenied, dsv.CodeNotFound, dsv.CodeExpired, dsv.CodeDestroyed:
 		return refusedForFault
 	default:
 		return "refused: " + string(code)
