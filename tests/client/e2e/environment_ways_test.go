@@ -3,9 +3,14 @@ package e2e_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/internal/protocol/layers"
+	"github.com/dsvault/dsv/tests/kit/programs"
 )
 
 // question is a read of an environment. only is a single key, or "" for all.
@@ -48,6 +54,7 @@ func waysIn(t *testing.T, token dsv.Secret, isEndToEnd bool) []wayIn {
 		wayIn{name: "a client of an old node", read: goClient{ofOldNodeAs(t, token)}.all, knowsNoRecord: true},
 		wayIn{name: "GET environment", read: plain.all},
 		wayIn{name: "GET environment-secrets/KEY", read: plain.one, readsOneKey: true},
+		wayIn{name: "dsvctl run", read: newDsvctl(t, token).run},
 		wayIn{name: "@all", read: plain.vaultAll, takesNoList: true})
 }
 
@@ -115,6 +122,54 @@ func (g goClient) template(ctx context.Context, q question) string {
 	default:
 		return "refused: " + string(code)
 	}
+}
+
+// dsvctl is the real program, with nothing but the cluster's variables.
+type dsvctl struct {
+	program, dir string
+	env          []string
+}
+
+func newDsvctl(t *testing.T, token dsv.Secret) dsvctl {
+	dir := t.TempDir()
+	return dsvctl{filepath.Join(must(programs.Dir()), "dsvctl"), dir, []string{
+		"HOME=" + dir,
+		"PATH=" + os.Getenv("PATH"),
+		"DSV_ADDR=" + started.Endpoints()[0],
+		"DSV_CA_PEM=" + string(exported("DSV_CA_PEM")),
+		"DSV_TOKEN=" + string(token.Reveal()),
+	}}
+}
+
+func (d dsvctl) run(ctx context.Context, q question) string {
+	stack := layers.Join(append(slices.Clone(q.given), q.ns))
+	cmd := exec.CommandContext(ctx, d.program, "-o", "json", "run", "-n", stack, "--", "env")
+	cmd.Dir = d.dir
+	cmd.Env = d.env
+	output, err := cmd.Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
+		return outcomeOfReport(failed.Stderr)
+	}
+	values := map[string]string{}
+	for line := range strings.Lines(string(must(output, err))) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), "="); slices.Contains(modelKeys, name) {
+			values[name] = value
+		}
+	}
+	return outcomeOfValues(values)
+}
+
+// outcomeOfReport reads the error that dsvctl has printed after its notes.
+func outcomeOfReport(stderr []byte) string {
+	lines := strings.Split(strings.TrimSpace(string(stderr)), "\n")
+	var report struct{ Code dsv.Code }
+	if err := json.Unmarshal([]byte(lines[len(lines)-1]), &report); err != nil {
+		return string(stderr)
+	}
+	if report.Code == dsv.CodeDestroyed || report.Code == dsv.CodeExpired {
+		return refusedForFault
+	}
+	return outcomeOfCode(report.Code)
 }
 
 // plainHTTP reads as a program without any library of DSV does.
