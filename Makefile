@@ -329,6 +329,10 @@ bench-audit: ## reads in turn with the revision before the audit log, and querie
 bench-end-to-end: ## reads, writes and dsvctl run, in turn with the ordinary mode
 	go test -vet=off -run '^$$' -bench . -benchtime 9x ./tests/security/endtoend
 
+.PHONY: bench-tenants
+bench-tenants: ## 5,000 tenants with a namespace each, and as keys of one: docs/guide/tenants.md
+	go test -vet=off -run '^$$' -bench . -benchtime 1x ./tests/bench/tenants
+
 .PHONY: bench-rotation
 bench-rotation: ## a pass of dsvctl rotate over 1,000 random values, of which none is due
 	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/interop/rotation

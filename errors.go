@@ -106,9 +106,13 @@ const (
 
 	CodeLocked Code = "locked" // 403: the namespace has Limits.NoDestroy
 
-	// CodePathDecoded is a 404 for a path whose namespace has a plain "/", which happens when a proxy decodes %2F. It
-	// says nothing about a secret, so package client reports it with KindInternal.
-	CodePathDecoded Code = "path_decoded"
+	// These are for a path that no route has. They say nothing about a secret, so package client reports them with
+	// KindInternal.
+	CodeNoRoute     Code = "no_route"     // 400, or 404 outside the API
+	CodePathDecoded Code = "path_decoded" // 400: the namespace has a plain "/", as when a proxy decodes %2F
+
+	CodeNotEmpty  Code = "not_empty" // 409: an erase would leave secrets in or below the namespace
+	CodeInherited Code = "inherited" // 409: an erase would take secrets from an environment that stays
 
 	CodeLogClockAhead Code = "log_clock_ahead" // 422: the log is dated in the future, so the result would be wrong
 
@@ -125,8 +129,9 @@ func Codes() []Code {
 		CodeTooLarge, CodeUnsupportedMedia, CodeIdempotencyReuse, CodeUnprocessable, CodeTooMany,
 		CodeNotEnoughShards, CodeLogUnavailable, CodeLogDiverged, CodeWriteQuorum, CodeSealed, CodeNotReady,
 		CodeOutcomeUnknown, CodeDiskFull, CodeExpired, CodeDeleted, CodeCASRequired, CodeRevisionMismatch,
-		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked, CodePathDecoded,
-		CodeLogClockAhead, CodeOtherLayers, CodeUnusedLayer, CodeReadersLockedOut,
+		CodeTooManyLabels, CodeImporting, CodeProtected, CodeUnprotected, CodeLocked, CodeNoRoute,
+		CodePathDecoded, CodeNotEmpty, CodeInherited, CodeLogClockAhead, CodeOtherLayers, CodeUnusedLayer,
+		CodeReadersLockedOut,
 	}
 }
 
@@ -273,6 +278,7 @@ var titles = map[Code]string{
 	CodeLocked:           "The namespace is locked",
 	CodeLogClockAhead:    "The log is dated in the future",
 	CodePathDecoded:      "The namespace in the path is not encoded",
+	CodeNoRoute:          "No such route",
 }
 
 // Problem returns e as a client gets it: without Op, Path and Err.

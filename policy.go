@@ -224,6 +224,8 @@ type ChildRequest struct {
 	Roles []string
 	// Verbs are the only rights that the child's rules grant. Without any, they grant the same as the parent's.
 	Verbs []string
+	// Namespace, unless it is zero, is the only one in and below which the child has rights. Such a child cannot observe.
+	Namespace Namespace
 }
 
 // TokenRef names a token by exactly one of its fields. Whoever has the text may act for the token. Only the token

@@ -250,6 +250,9 @@ func errorFromResponse(q *call, endpoint string, resp *http.Response, body []byt
 		e = dsv.E(dsv.KindInternal, code, "the node got the namespace with / in place of %2F. "+
 			"Have the proxy at "+endpoint+" pass paths unchanged: in nginx, remove the / at the end of proxy_pass")
 	}
+	if code == dsv.CodeNoRoute {
+		e.Kind = dsv.KindInternal
+	}
 	if seconds, err := strconv.ParseUint(h.Get("Retry-After"), 10, 16); err == nil && e.RetryAfter == 0 {
 		e.RetryAfter = time.Duration(seconds) * time.Second // A proxy's response, or one to HEAD, has only the header.
 	}

@@ -89,8 +89,8 @@ func (c *Client) askGateway(ctx context.Context, q *call, inherits []dsv.Namespa
 	return !lacksRoute(err) && dsv.CodeOf(err) != dsv.CodeTooLarge, err
 }
 
-// lacksRoute reports whether an error says that a node is too old for the routes of environments. They give no other
-// CodeNotFound, and such a node belongs to a cluster that has recorded none.
+// lacksRoute reports whether an error says that a node of release 0.6 does not know a route. Use it only for routes that
+// give no other CodeNotFound. The cluster of such a node has recorded no environments.
 func lacksRoute(err error) bool { return dsv.CodeOf(err) == dsv.CodeNotFound }
 
 // named gives an error that the client has made itself the operation and the name that all others have.

@@ -45,6 +45,12 @@ type extendedHolders interface {
 	SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o WriteOptions) error
 	// AllowsAll reports whether the token may list all keys of a namespace, and with values read them too.
 	AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error)
+	// AllowTree refuses unless the token has the verbs on all secrets in and below a namespace.
+	AllowTree(ctx context.Context, ns dsv.Namespace, verbs []string) error
+	// CheckPurges returns the error with which a batch of purges would be refused for the sake of a rotation record.
+	CheckPurges(ctx context.Context, ns dsv.Namespace, purges []dsv.Op) error
+	// PurgeRecords purges the rotation records of the secrets that are about to be purged.
+	PurgeRecords(ctx context.Context, ns dsv.Namespace, purges []dsv.Op) error
 
 	// Login gets an end-to-end pass, and returns it with its Holders. It needs no token.
 	Login(ctx context.Context, r dsv.LoginRequest) (dsv.Login, Holders, error)

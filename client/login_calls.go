@@ -48,7 +48,7 @@ func (c *Client) CreateChildToken(ctx context.Context, ttl time.Duration) (dsv.L
 	return c.CreateChild(ctx, dsv.ChildRequest{Life: ttl})
 }
 
-// CreateChild is CreateChildToken for a child that may have fewer roles and rights.
+// CreateChild is CreateChildToken for a child that may have fewer roles and rights, or only one namespace.
 func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
 	if r.Life < 0 {
 		return dsv.Login{}, dsv.Invalid("life", "is negative")
@@ -63,7 +63,9 @@ func (c *Client) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login
 		TTL   int64    `json:"ttl_seconds,omitempty"`
 		Roles []string `json:"roles,omitempty"`
 		Verbs []string `json:"verbs,omitempty"`
-	}{int64(math.Ceil(r.Life.Seconds())), r.Roles, r.Verbs})
+
+		Namespace dsv.Namespace `json:"namespace,omitzero"`
+	}{int64(math.Ceil(r.Life.Seconds())), r.Roles, r.Verbs, r.Namespace})
 	return q.newToken(c.do(ctx, q))
 }
 

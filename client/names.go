@@ -14,10 +14,16 @@ import (
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
 	a, err := c.fetch(ctx, newListCall(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
 	n.Position, n.Lag = a.position, a.lag
-	if o != nil { // A node reads a label that has a comma or an operator as a selector too, which may match more.
-		n.Names = slices.DeleteFunc(n.Names, func(name dsv.Name) bool { return !name.Labels.Match(o.Labels) })
+	if o != nil {
+		n.Names = withLabels(n.Names, o.Labels)
 	}
 	return n, err
+}
+
+// withLabels keeps the names that match. A node reads a label that has a comma or an operator as a selector too, which
+// may match more.
+func withLabels(names []dsv.Name, labels dsv.Labels) []dsv.Name {
+	return slices.DeleteFunc(names, func(name dsv.Name) bool { return !name.Labels.Match(labels) })
 }
 
 // Namespaces returns one page of the namespaces that have secrets and that the token may list. With o.Prefix, it

@@ -119,6 +119,24 @@ func (s *session) allowed(ctx context.Context, verb auth.Verb, paths []dsv.Path)
 	return func(p dsv.Path) bool { return verbs[slices.Index(paths, p)].Has(verb) }, err
 }
 
+func (s *session) AllowTree(ctx context.Context, ns dsv.Namespace, names []string) error {
+	verbs, err := auth.ParseVerbs(names)
+	if err != nil {
+		return err
+	}
+	me, err := s.whoami(ctx)
+	if err != nil {
+		return err
+	}
+	caller := auth.CallerWith(me.Rules)
+	caller.ID = me.Caller
+	caller.Name = me.Name
+	if caller.AllowTree(verbs, auth.PrefixOf(ns)) != nil {
+		return caller.TreeDenial(verbs, auth.PrefixOf(ns))
+	}
+	return nil
+}
+
 func (s *session) whoami(ctx context.Context) (dsv.Identity, error) {
 	return agreed[dsv.Identity](ctx, s, dsv.Namespace{}, message{target: "/v1/whoami", id: rand.Text()})
 }

@@ -27,20 +27,45 @@ func (t *transaction) remove(ctx context.Context) (_ dsv.BatchResult, err error)
 		}
 	}
 
-	// One query gets the rights that most removals need: those on each secret, and on the default path of its record.
+	r, err := s.removerFor(ctx, ns, ops)
+	if err != nil {
+		return dsv.BatchResult{}, err
+	}
+	isDenied := func(op dsv.Op) bool {
+		return request.IsRemoval(op) && !r.rights[dsv.Path{NS: ns, Key: op.Key}].Has(auth.Destroy)
+	}
+	if slices.ContainsFunc(ops, isDenied) {
+		return t.run(ctx) // The holders refuse it, in the words of a gateway.
+	}
+	return request.Remove(ctx, r, ns, ops, func() (dsv.BatchResult, error) { return t.run(ctx) })
+}
+
+func (s *session) CheckPurges(ctx context.Context, ns dsv.Namespace, purges []dsv.Op) error {
+	r, err := s.removerFor(ctx, ns, purges)
+	if err != nil {
+		return err
+	}
+	return request.CheckRemove(ctx, r, ns, purges)
+}
+
+func (s *session) PurgeRecords(ctx context.Context, ns dsv.Namespace, purges []dsv.Op) error {
+	r, err := s.removerFor(ctx, ns, purges)
+	if err != nil {
+		return err
+	}
+	return request.PurgeRecords(ctx, r, ns, purges)
+}
+
+// removerFor gets, in one query, the rights that most removals need: those on each secret, and on the default path of
+// its record.
+func (s *session) removerFor(ctx context.Context, ns dsv.Namespace, ops []dsv.Op) (remover, error) {
 	secrets := lists.FilterMap(ops, func(op dsv.Op) (dsv.Path, bool) { return dsv.Path{NS: ns, Key: op.Key}, request.IsRemoval(op) })
 	records := lists.FilterMap(secrets, func(secret dsv.Path) (dsv.Path, bool) {
 		record, err := attachment.RotationRecordUnder(attachment.DefaultRoot, secret)
 		return record, err == nil
 	})
 	r := remover{s, map[dsv.Path]auth.Verb{}}
-	if err := r.learnRights(ctx, slices.Concat(secrets, records)...); err != nil {
-		return dsv.BatchResult{}, err
-	}
-	if slices.ContainsFunc(secrets, func(secret dsv.Path) bool { return !r.rights[secret].Has(auth.Destroy) }) {
-		return t.run(ctx) // The holders refuse it, in the words of a gateway.
-	}
-	return request.Remove(ctx, r, ns, ops, func() (dsv.BatchResult, error) { return t.run(ctx) })
+	return r, r.learnRights(ctx, slices.Concat(secrets, records)...)
 }
 
 // remover is an end-to-end client's [request.Remover]. It sees only what the caller may see.

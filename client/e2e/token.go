@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/protocol/e2e"
 	"github.com/dsvault/dsv/internal/protocol/request"
 )
@@ -24,9 +25,22 @@ func (s *session) signer(c *cluster) *auth.Signer {
 }
 
 func (s *session) CreateChild(ctx context.Context, r dsv.ChildRequest) (dsv.Login, error) {
-	terms, err := agreed[e2e.ChildTerms](ctx, s, dsv.Namespace{}, post(e2e.PathChild, e2e.Child{Roles: r.Roles, Verbs: r.Verbs}))
+	if !r.Namespace.IsZero() {
+		level, err := s.levelFor(ctx, format.ChildScope)
+		if err != nil {
+			return dsv.Login{}, err
+		}
+		if err := level.Require(format.ChildScope, "namespace"); err != nil {
+			return dsv.Login{}, err
+		}
+	}
+	keeps := e2e.Child{Roles: r.Roles, Verbs: r.Verbs, Namespace: r.Namespace}
+	terms, err := agreed[e2e.ChildTerms](ctx, s, dsv.Namespace{}, post(e2e.PathChild, keeps))
 	if err != nil {
 		return dsv.Login{}, err
+	}
+	if terms.Narrowing.Namespace != r.Namespace {
+		return dsv.Login{}, errAgreedMalformed
 	}
 	child := terms.Login
 	expiry := request.ChildExpiry(r.Life, request.Micros(child.Expires.Time))

@@ -60,5 +60,6 @@ const (
 	Renew        Rule = 9 // There is RENEW, the result of a KEEP has its version's dates, and a batch compares its values.
 	GroupedBatch Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
 	Inherits     Rule = 9 // A namespace may record the layers that it inherits from.
+	ChildScope   Rule = 9 // A child token may be narrowed to a namespace.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 )

@@ -49,7 +49,9 @@ var rules = []rule{
 	{
 		why:  "a program that imports the client links little else",
 		from: []string{"client"}, except: []string{"client/e2e"},
-		only: []string{".", "client$", "internal/base", "internal/protocol/carried", "internal/protocol/layers"},
+		only: []string{
+			".", "client$", "internal/base", "internal/protocol/carried", "internal/protocol/erase", "internal/protocol/layers",
+		},
 	},
 	{
 		why:  "the end-to-end client links the protocol, and no other part of a node",

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/cryptobyte"
+
+	"github.com/dsvault/dsv"
 )
 
 // narrowBit is set in a link's encoded expiry if a Narrowing follows. Nodes of earlier releases read such an expiry as
@@ -15,6 +17,10 @@ const narrowBit = 1 << 63
 
 // labelBit is set in a link's encoded expiry if the link has a label.
 const labelBit = 1 << 61
+
+// namespaceBit is set in a Narrowing's encoded verbs if a namespace follows. Nodes of earlier releases read it as an
+// unknown verb, and so refuse the token.
+const namespaceBit = 1 << 15
 
 // MaxLabel is the length of a child's longest label, in bytes.
 const MaxLabel = 128
@@ -43,18 +49,27 @@ type Link struct {
 type Narrowing struct {
 	Verbs   Verb     // 0 for all
 	RoleIDs []string // sorted; none for all
+
+	Namespace dsv.Namespace `json:",omitzero"` // with all below it; zero for all
 }
 
 // IsZero reports whether n keeps all rights.
-func (n Narrowing) IsZero() bool { return n.Verbs == 0 && len(n.RoleIDs) == 0 }
+func (n Narrowing) IsZero() bool { return n.Verbs == 0 && len(n.RoleIDs) == 0 && n.Namespace.IsZero() }
 
 func (n Narrowing) write(b *cryptobyte.Builder) {
-	b.AddUint16(uint16(n.Verbs))
+	verbs := uint16(n.Verbs)
+	if !n.Namespace.IsZero() {
+		verbs |= namespaceBit
+	}
+	b.AddUint16(verbs)
 	b.AddUint8LengthPrefixed(func(b *cryptobyte.Builder) {
 		for _, id := range n.RoleIDs {
 			addID(b, id)
 		}
 	})
+	if !n.Namespace.IsZero() {
+		b.AddUint16LengthPrefixed(func(b *cryptobyte.Builder) { b.AddBytes([]byte(n.Namespace.String())) })
+	}
 }
 
 // read accepts only a Narrowing that is not zero, with known verbs and with ascending ids.
@@ -70,6 +85,13 @@ func (n *Narrowing) read(s *cryptobyte.String) bool {
 		}
 		n.RoleIDs = append(n.RoleIDs, id)
 		last = id
+	}
+	if n.Verbs&namespaceBit != 0 {
+		n.Verbs &^= namespaceBit
+		var name cryptobyte.String
+		if !s.ReadUint16LengthPrefixed(&name) || n.Namespace.UnmarshalText(name) != nil {
+			return false
+		}
 	}
 	return !n.IsZero() && n.Verbs&^AllVerbs == 0 && len(n.RoleIDs) <= MaxRoles
 }

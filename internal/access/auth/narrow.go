@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // CallerOf returns the caller of a chain whose signatures are verified, with those of its root's current rights that
@@ -34,15 +35,19 @@ func (c *Caller) Narrowed(n Narrowing) *Caller {
 		if n.Verbs != 0 {
 			set = set.Keep(n.Verbs)
 		}
+		if !n.Namespace.IsZero() {
+			set = set.within(n.Namespace)
+			child.group = nil // Its index is for the parent's rules.
+		}
 		child.Rights = append(child.Rights, set)
 	}
 	return &child
 }
 
-// Narrowing returns the Narrowing for a child of c that is to have only the named roles and verbs. An empty list means
-// all, including those that c gains later. The error is KindInvalid, and names a role or a verb that c lacks.
-func (c *Caller) Narrowing(roles, verbs []string) (n Narrowing, err error) {
-	for _, name := range roles {
+// Narrowing returns the Narrowing for a child of c that is to have only the roles, verbs and namespace that r names. An
+// empty list means all, including those that c gains later. The error is KindInvalid, and names what c lacks.
+func (c *Caller) Narrowing(r dsv.ChildRequest, level format.Level) (n Narrowing, err error) {
+	for _, name := range r.Roles {
 		i := slices.IndexFunc(c.Rights, func(set RuleSet) bool { return set.Role == name && set.RoleID != "" })
 		if i < 0 {
 			return n, dsv.Invalid("roles", fmt.Sprintf("has %.80q, which is not a role of %v: "+
@@ -55,8 +60,17 @@ func (c *Caller) Narrowing(roles, verbs []string) (n Narrowing, err error) {
 	if len(n.RoleIDs) > MaxRoles {
 		return n, dsv.Invalid("roles", fmt.Sprintf("must be at most %d", MaxRoles))
 	}
-	if n.Verbs, err = ParseVerbs(verbs); err != nil {
+	if n.Verbs, err = ParseVerbs(r.Verbs); err != nil {
 		return n, err
+	}
+	if n.Namespace = r.Namespace; !n.Namespace.IsZero() {
+		if err := level.Require(format.ChildScope, "namespace"); err != nil {
+			return n, err
+		}
+		if len(c.Narrowed(n).Rules()) == 0 {
+			return n, dsv.Invalid("namespace", "is one in which none of the child's rules allows anything: "+
+				"a child token cannot have more rights than its parent")
+		}
 	}
 	lacking := n.Verbs
 	for _, rule := range c.Narrowed(n).Rules() {

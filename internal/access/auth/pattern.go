@@ -92,3 +92,18 @@ func (p *Pattern) overlaps(g glob) bool {
 	both, some := p.base.intersect(g)
 	return some && p.usable() && !p.excepts(both)
 }
+
+// intersect returns the pattern that covers those secrets of g which p covers, and whether there are any.
+func (p *Pattern) intersect(g glob) (Pattern, bool) {
+	if !p.overlaps(g) {
+		return Pattern{}, false
+	}
+	both := Pattern{parsed: true}
+	both.base, _ = p.base.intersect(g)
+	for _, e := range p.except {
+		if _, some := e.intersect(both.base); some {
+			both.except = append(both.except, e)
+		}
+	}
+	return both, true
+}

@@ -3,6 +3,8 @@ package auth
 import (
 	"iter"
 	"slices"
+
+	"github.com/dsvault/dsv"
 )
 
 // Rule allows verbs on the secrets of a pattern. The zero Rule allows nothing.
@@ -42,6 +44,18 @@ func (s RuleSet) Fill(values map[string]string) RuleSet {
 func (s RuleSet) Keep(verbs Verb) RuleSet {
 	s.verbs &= verbs
 	return s
+}
+
+// within returns s restricted to the secrets in and below a namespace. Each rule keeps its index, and loses the verb
+// observe, which belongs to no namespace.
+func (s RuleSet) within(ns dsv.Namespace) RuleSet {
+	rules := make([]Rule, len(s.rules))
+	for i, r := range s.All() {
+		if pattern, some := r.Pattern.intersect(PrefixOf(ns).glob()); some {
+			rules[i] = Rule{pattern, r.Verbs &^ Observe}
+		}
+	}
+	return RuleSet{Role: s.Role, RoleID: s.RoleID, rules: rules, verbs: s.verbs}
 }
 
 // All yields each rule with its index, with its variables filled and only the verbs that the set keeps. It leaves out a

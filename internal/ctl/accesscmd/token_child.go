@@ -21,7 +21,7 @@ import (
 
 func tokenChild(a *cmdutil.App) *cobra.Command {
 	var r dsv.ChildRequest
-	var out string
+	var out, prefix string
 	cmd := a.Remote(&cobra.Command{
 		Use: "child", Short: "Make a short-lived token with some of your rights", Args: cmdutil.Args(0, 0),
 		Long: `Make a child of your token, and show its text once. It needs no administrator.
@@ -35,6 +35,14 @@ it. Child tokens cannot be listed.`,
 			if cmd.Flags().Changed(name) && len(values) == 0 { // A variable that is not set must not keep all rights.
 				return cmdutil.Usage("--" + name + " is empty: name one, or leave the flag out to keep all")
 			}
+		}
+		if cmd.Flags().Changed("prefix") {
+			if err := r.Namespace.UnmarshalText([]byte(prefix)); err != nil {
+				return dsv.Invalid("--prefix", dsv.AsError(err).Detail)
+			}
+		}
+		if cmd.Flags().Changed("namespace") && r.Namespace.IsZero() { // It looks as if it limited the child.
+			return cmdutil.Usage("--namespace does not limit a child: give --prefix, or leave it out to keep all")
 		}
 		file, err := prepareTokenFile(cmd.Context(), out)
 		if err != nil {
@@ -74,6 +82,7 @@ it. Child tokens cannot be listed.`,
 	f := cmd.Flags()
 	f.StringSliceVar(&r.Roles, "role", nil, "role of yours that the child keeps; repeat for more (default all)")
 	f.StringSliceVar(&r.Verbs, "verb", nil, "limit the child to these rights or presets (default all of yours)")
+	f.StringVar(&prefix, "prefix", "", "limit the child to this namespace and those below it (default all of yours)")
 	lookup.CompleteVerbs(cmd, auth.AllVerbs)
 	_ = cmd.RegisterFlagCompletionFunc("role", lookup.CompleteNames(a, lookup.CompleteOwnRoles)) // the flag exists
 	f.DurationVar(&r.Life, "ttl", 0, "lifetime, of at most 24h (default 1h)")

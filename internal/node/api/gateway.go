@@ -64,6 +64,8 @@ type Secrets interface {
 	Head(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	History(ctx context.Context, s *gateway.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
 	List(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.ListOptions, selectors ...parse.Selector) (dsv.Names, error)
+	ListTree(ctx context.Context, s *gateway.Session, o dsv.TreeOptions, selectors ...parse.Selector) (dsv.Names, error)
+	Erase(ctx context.Context, s *gateway.Session, ns dsv.Namespace, o dsv.EraseOptions, m gateway.Meta) (dsv.Erased, error)
 	Namespaces(ctx context.Context, s *gateway.Session, o dsv.ListOptions) (dsv.Namespaces, error)
 	Lag(ns dsv.Namespace) time.Duration
 	Shards(ctx context.Context, s *gateway.Session, p dsv.Path) (dsv.Shards, error)

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrNoRoute is passed to the first protocol's WriteError for a path that matches no route.
-var ErrNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such route")
+var ErrNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNoRoute, "no such route")
 
 var errOtherMethod = dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "this route does not support the method: see the Allow header")
 

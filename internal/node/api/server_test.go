@@ -113,8 +113,8 @@ func TestOtherMethodsAndPaths(t *testing.T) {
 	if got := r.Header.Get("Allow"); got != "GET, HEAD, POST, PUT, DELETE" {
 		t.Errorf("Allow %q", got)
 	}
-	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/b/secrets/K", "", ""), 404, "path_decoded")
-	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/", "", ""), 404, "not_found")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/b/secrets/K", "", ""), 400, "path_decoded")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/", "", ""), 404, "no_route")
 }
 
 func TestMetricsNameNoSecrets(t *testing.T) {

@@ -14,13 +14,15 @@ import (
 // CreateChild returns a new token with the caller's identity, and with all or some of its rights. Its expiry is fixed.
 // The caller wipes it.
 func (lg *Logins) CreateChild(ctx context.Context, s *Session, q dsv.ChildRequest) (dsv.Login, error) {
-	return lg.CreateChildFromSpec(ctx, s, ChildSpec{Lifetime: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs})
+	spec := ChildSpec{Lifetime: auth.Lifetime{TTL: q.Life}, Roles: q.Roles, Verbs: q.Verbs, Namespace: q.Namespace}
+	return lg.CreateChildFromSpec(ctx, s, spec)
 }
 
 // ChildSpec is a [dsv.ChildRequest] with what only Vault's API can ask for.
 type ChildSpec struct {
 	Lifetime     auth.Lifetime // A maximum or a period makes the child renewable.
 	Roles, Verbs []string
+	Namespace    dsv.Namespace
 	Label        string // as in an auth.Link
 }
 
@@ -30,7 +32,8 @@ func (lg *Logins) CreateChildFromSpec(_ context.Context, s *Session, q ChildSpec
 	if q.Lifetime.TTL < 0 {
 		return dsv.Login{}, dsv.Invalid("ttl", "is negative")
 	}
-	narrowing, err := s.Caller.Narrowing(q.Roles, q.Verbs)
+	keeps := dsv.ChildRequest{Roles: q.Roles, Verbs: q.Verbs, Namespace: q.Namespace}
+	narrowing, err := s.Caller.Narrowing(keeps, lg.partitions.Config().Level)
 	if err != nil {
 		return dsv.Login{}, err
 	}

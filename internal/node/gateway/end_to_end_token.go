@@ -14,10 +14,12 @@ import (
 // Child returns what the client needs to make a child of its token.
 func (h EndToEndSession) Child(_ context.Context, q e2e.Child) (terms e2e.ChildTerms, err error) {
 	h.session.Recorder.Annotate(audit.Entry{Operation: dsv.AuditLogin, Detail: "child token"})
-	if err := h.server.partitions.Config().Level.CheckWritable(); err != nil {
+	level := h.server.partitions.Config().Level
+	if err := level.CheckWritable(); err != nil {
 		return terms, err
 	}
-	if terms.Narrowing, err = h.session.Caller.Narrowing(q.Roles, q.Verbs); err != nil {
+	keeps := dsv.ChildRequest{Roles: q.Roles, Verbs: q.Verbs, Namespace: q.Namespace}
+	if terms.Narrowing, err = h.session.Caller.Narrowing(keeps, level); err != nil {
 		return terms, err
 	}
 	terms.Login = bearerOf(h.session.Caller.Narrowed(terms.Narrowing), h.session.Signer, h.session.Signer.Chain).Describe()

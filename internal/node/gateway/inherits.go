@@ -118,7 +118,7 @@ func (sec *Secrets) Environments(ctx context.Context, s *Session, o dsv.Environm
 	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	if err := sec.waitAllLogEnds(ctx); err != nil {
+	if err := sec.waitAllPartitions(ctx, dsv.Strict); err != nil {
 		return out, err
 	}
 	add := func(record dsv.Inheritance) error {
@@ -143,23 +143,6 @@ func (sec *Secrets) Environments(ctx context.Context, s *Session, o dsv.Environm
 	})
 	slices.SortFunc(out.Environments, func(a, b dsv.Inheritance) int { return strings.Compare(a.Namespace.String(), b.Namespace.String()) })
 	return out, err
-}
-
-// waitAllLogEnds is waitLogEnd for every partition.
-func (sec *Secrets) waitAllLogEnds(ctx context.Context) error {
-	if err := sec.freshness.CheckIsolation(); err != nil {
-		return err
-	}
-	ends := sec.log.Ends(ctx)
-	for p := range dsv.Partition(sec.partitions.Count()) {
-		if err := sec.health.CanRead(p); err != nil {
-			return err
-		}
-		if err := sec.waitLogEnd(ctx, p, ends); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Effect says what a change in a namespace will do to the environments that have it as a layer.

@@ -32,21 +32,7 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	}
 	if err == nil {
 		out.Position, err = sec.readNamespace(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
-			names, more, err := meta.List(tx, p, meta.ListQuery{
-				NS:         ns,
-				Prefix:     o.Prefix,
-				After:      o.After,
-				Limit:      o.Limit,
-				Deleted:    o.Deleted,
-				Purged:     o.SyncMarks,
-				Now:        time.Now().UnixMicro(),
-				ExpiresBy:  request.Micros(o.ExpiresBy),
-				WithLabels: true,
-				Matches: func(l dsv.Labels) bool {
-					return l.Match(o.Labels) && (selectors == nil || parse.Selectors(selectors).Matches(l.Map()))
-				},
-				Hides: s.keyHider(auth.List, ns),
-			})
+			names, more, err := meta.List(tx, p, s.listQuery(ns, o, selectors))
 			out.Names = append([]dsv.Name{}, lists.Map(names, sec.nameOf)...)
 			if o.SyncMarks && err == nil {
 				out.Moves, err = absenceExplainer{sec.db, sec.partitions, s}.movesFrom(tx, ns, names)
@@ -68,6 +54,25 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 	}
 	out.Lag = sec.freshness.Lag(p)
 	return out, request.WithOp(err, "list", "") // An error may be logged, and the text of a search must not be.
+}
+
+// listQuery selects the secrets of a namespace that match the filters of a list, and that the caller may list.
+func (s *Session) listQuery(ns dsv.Namespace, o dsv.ListOptions, selectors parse.Selectors) meta.ListQuery {
+	return meta.ListQuery{
+		NS:         ns,
+		Prefix:     o.Prefix,
+		After:      o.After,
+		Limit:      o.Limit,
+		Deleted:    o.Deleted,
+		Purged:     o.SyncMarks,
+		Now:        time.Now().UnixMicro(),
+		ExpiresBy:  request.Micros(o.ExpiresBy),
+		WithLabels: true,
+		Matches: func(l dsv.Labels) bool {
+			return l.Match(o.Labels) && (selectors == nil || selectors.Matches(l.Map()))
+		},
+		Hides: s.keyHider(auth.List, ns),
+	}
 }
 
 func (sec *Secrets) nameOf(n meta.Listed) dsv.Name {
@@ -94,23 +99,12 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 	if err != nil {
 		return out, err
 	}
-	if err := sec.freshness.CheckIsolation(); err != nil {
-		return out, err
-	}
 	ctx, cancel := sec.withTimeout(ctx)
 	defer cancel()
-	var ends map[dsv.Partition]int64
-	if o.Consistency != dsv.Local {
-		ends = sec.log.Ends(ctx)
+	if err := sec.waitAllPartitions(ctx, o.Consistency); err != nil {
+		return out, err
 	}
 	for p := range dsv.Partition(sec.partitions.Count()) {
-		err := sec.health.CanRead(p)
-		if err == nil && o.Consistency != dsv.Local {
-			err = sec.waitLogEnd(ctx, p, ends)
-		}
-		if err != nil {
-			return out, err
-		}
 		for _, root := range roots {
 			var found []string
 			err := sec.throttledView(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
@@ -129,6 +123,27 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 		out.Next = out.Namespaces[o.Limit-1]
 	}
 	return out, nil
+}
+
+// waitAllPartitions fails unless this node can read every partition. For all but a local read, it is waitLogEnd for each.
+func (sec *Secrets) waitAllPartitions(ctx context.Context, how dsv.Consistency) error {
+	if err := sec.freshness.CheckIsolation(); err != nil {
+		return err
+	}
+	var ends map[dsv.Partition]int64
+	if how != dsv.Local {
+		ends = sec.log.Ends(ctx)
+	}
+	for p := range dsv.Partition(sec.partitions.Count()) {
+		err := sec.health.CanRead(p)
+		if err == nil && how != dsv.Local {
+			err = sec.waitLogEnd(ctx, p, ends)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // namespacesOf returns the first namespaces of a partition under root, one more than a page at most.

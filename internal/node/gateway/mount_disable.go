@@ -9,16 +9,17 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
-	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/protocol/erase"
 )
 
 const (
-	// DisableTimeout is the time for one request that disables a mount. Vault's clients wait for a minute.
+	// DisableTimeout is the time for one request that disables a mount or erases a namespace.
+	// Vault's clients wait for a minute.
 	DisableTimeout = 50 * time.Second
 
-	purgeBatch   = 64 // secrets in one transaction, and namespaces between two checks of the mount
+	purgeBatch   = 64 // namespaces between two checks of the mount
 	purgeWorkers = 8  // namespaces at a time
 )
 
@@ -96,6 +97,7 @@ func (t *MountTable) emptyMount(ctx context.Context, s *Session, path dsv.Namesp
 // checkPurges refuses a mount in which any secret is locked or would leave its rotation record behind, so that the
 // others are not purged either.
 func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Namespace) error {
+	e := t.secrets.eraserFor(s, Meta{})
 	for o := (dsv.ListOptions{Prefix: path.String(), Limit: dsv.MaxList, Deleted: true}); ; {
 		page, err := t.secrets.Namespaces(ctx, s, o)
 		if err != nil {
@@ -106,7 +108,7 @@ func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Names
 			if err := t.db.CheckUnlocked(ns); err != nil {
 				return err
 			}
-			err := t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error { return t.secrets.checkRemove(ctx, s, ns, purges) })
+			err := erase.EachBatch(ctx, e, ns, func(purges []dsv.Op) error { return e.CheckPurges(ctx, ns, purges) })
 			if err != nil {
 				return err
 			}
@@ -119,32 +121,8 @@ func (t *MountTable) checkPurges(ctx context.Context, s *Session, path dsv.Names
 }
 
 func (t *MountTable) purgeNamespace(ctx context.Context, s *Session, ns dsv.Namespace, m Meta) error {
-	return t.eachPurge(ctx, s, ns, func(purges []dsv.Op) error {
-		_, err := t.secrets.Batch(ctx, s, ns, purges, m)
-		return err
-	})
-}
-
-// eachPurge calls do with the batches that purge the secrets of a namespace.
-func (t *MountTable) eachPurge(ctx context.Context, s *Session, ns dsv.Namespace, do func([]dsv.Op) error) error {
-	for o := (dsv.ListOptions{Limit: purgeBatch, Deleted: true}); ; {
-		page, err := t.secrets.List(ctx, s, ns, o)
-		if err != nil || len(page.Names) == 0 {
-			return err
-		}
-		purges := lists.Map(page.Names, func(name dsv.Name) dsv.Op {
-			key, _ := dsv.ParseKey(name.Key) // It comes from the store.
-			return dsv.Op{Kind: dsv.OpPurge, Key: key}
-		})
-		err = do(purges)
-		if dsv.CodeOf(err) == dsv.CodeNotFound { // Somebody else has purged one of them.
-			continue
-		}
-		if err != nil || page.Next == "" {
-			return err
-		}
-		o.After = page.Next
-	}
+	e := t.secrets.eraserFor(s, m)
+	return erase.EachBatch(ctx, e, ns, func(purges []dsv.Op) error { return e.Purge(ctx, ns, purges) })
 }
 
 // clearLimits removes what MOUNT/config has set, so that it expires and trims nothing in a later mount of that path.
@@ -153,6 +131,6 @@ func (t *MountTable) clearLimits(ctx context.Context, s *Session, path dsv.Names
 	if err != nil || limits.Limits == (dsv.Limits{}) {
 		return err
 	}
-	_, err = t.secrets.SetLimits(ctx, s, path, dsv.LimitsChange{MaxVersions: new(int64), TTLSeconds: new(int64), CASRequired: new(bool)}, m)
+	_, err = t.secrets.SetLimits(ctx, s, path, erase.NoLimits(), m)
 	return err
 }

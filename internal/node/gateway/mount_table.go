@@ -6,7 +6,6 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -44,9 +43,7 @@ type mountRows interface {
 // mountContents is the part of Secrets that finds and removes what lies in a mount, with the caller's rights.
 type mountContents interface {
 	Namespaces(context.Context, *Session, dsv.ListOptions) (dsv.Namespaces, error)
-	List(context.Context, *Session, dsv.Namespace, dsv.ListOptions, ...parse.Selector) (dsv.Names, error)
-	Batch(context.Context, *Session, dsv.Namespace, []dsv.Op, Meta) (dsv.BatchResult, error)
-	checkRemove(context.Context, *Session, dsv.Namespace, []dsv.Op) error
+	eraserFor(*Session, Meta) eraser
 	Limits(context.Context, *Session, dsv.Namespace, dsv.ReadOptions) (dsv.NamespaceLimits, error)
 	SetLimits(context.Context, *Session, dsv.Namespace, dsv.LimitsChange, Meta) (dsv.NamespaceLimits, error)
 }

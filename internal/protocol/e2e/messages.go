@@ -181,6 +181,8 @@ func (v Verdict) Position() dsv.Position {
 type Child struct {
 	Roles []string `json:"roles,omitempty"`
 	Verbs []string `json:"verbs,omitempty"`
+
+	Namespace dsv.Namespace `json:"namespace,omitzero"`
 }
 
 // ChildTerms answers a Child.

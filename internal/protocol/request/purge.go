@@ -70,6 +70,21 @@ func CheckRemove(ctx context.Context, r Remover, ns dsv.Namespace, ops []dsv.Op)
 	return err
 }
 
+// PurgeRecords purges the rotation records ahead of purges that have no condition. A failure then leaves the secrets,
+// by which another try finds the remaining records.
+func PurgeRecords(ctx context.Context, r Remover, ns dsv.Namespace, purges []dsv.Op) error {
+	rotated, err := recordsToPurge(ctx, r, ns, purges)
+	if err != nil {
+		return err
+	}
+	for _, s := range rotated {
+		if err := r.Purge(ctx, s.record); err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+			return err
+		}
+	}
+	return nil
+}
+
 // rotatedSecret is a secret and its rotation record.
 type rotatedSecret struct {
 	secret, record dsv.Path

@@ -56,7 +56,7 @@ func newShop(t *testing.T, c *client.Client, root string) *shop {
 	return &shop{T: t, c: c, base: layer("base"), team: layer("team"), own: layer("own"), given: []dsv.Namespace{layer("base"), layer("team")}}
 }
 
-var newRoutes = regexp.MustCompile(`/(environment[^/]*|inherits|effect)$`)
+var newRoutes = regexp.MustCompile(`/(environment[^/]*|inherits|effect|erase|cluster/secrets)$`)
 
 func trustingTransport(t testing.TB) *http.Transport {
 	roots := x509.NewCertPool()
@@ -75,8 +75,7 @@ func ofOldNodeAs(t testing.TB, token dsv.Secret) *client.Client {
 	transport := trustingTransport(t)
 	old := roundTripper(func(r *http.Request) (*http.Response, error) {
 		if newRoutes.MatchString(r.URL.Path) {
-			r = r.Clone(r.Context())
-			r.URL.Path, r.URL.RawPath = "/v1/cluster/no-such-route", ""
+			return unknownToOldNode(), nil
 		}
 		return transport.RoundTrip(r)
 	})

@@ -99,7 +99,7 @@ func (b *balancer) explainsDecodedPaths(t *testing.T) {
 	eventually(t, func() error { return b.cluster.Ctl(t.Context(), "secret", "get", "shop/prod:DECODED").Run() })
 
 	eventually(t, func() error {
-		return failsWith(b.caller(t, keepAlive).get("DECODED"), "404 Not Found", `"path_decoded"`, "X-DSV-Namespace")
+		return failsWith(b.caller(t, keepAlive).get("DECODED"), "400 Bad Request", `"path_decoded"`, "X-DSV-Namespace")
 	})
 	for _, command := range []string{
 		"secret get shop/prod:DECODED", "secret list shop/secrets:", "secret history shop/prod:", "run -n shop/prod -- true",

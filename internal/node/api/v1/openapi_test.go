@@ -294,6 +294,12 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/cluster/environments", "?layer=other", "", 200, nil},
 		{"DELETE", "/v1/ns/{ns}/inherits", "", "", 200, nil},
 		{"GET", "/v1/ns", "?below=team-a", "", 200, nil},
+		{"GET", "/v1/cluster/secrets", "?limit=1", "", 200, nil},
+		{"GET", "/v1/cluster/secrets", "?below=", "", 400, nil},
+		{"GET", "/v1/cluster/secrets", "?after=a:", "", 400, nil},
+		{"POST", "/v1/ns/{ns}/erase", "", `{"dry_run":true}`, 400, nil},
+		{"POST", "/v1/token/children", "", `{"namespace":""}`, 400, nil},
+		{"POST", "/v1/token/children", "", `{"namespace":null}`, 400, nil},
 		{"GET", "/v1/ns/watch", "?below=team-a", "", 200, nil},
 		{"GET", "/v1/ns/{ns}/watch", "?from=0:0", "", 200, []string{"Accept: application/json"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(A)\nK=secret(K)","values":{"A":{"text":"a"}}}`, 200, nil},
@@ -337,6 +343,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/metrics", "", "", 200, nil},
 		{"HEAD", "/metrics", "", "", 200, nil},
 		{"GET", "/v1/openapi.json", "", "", 200, nil},
+		{"POST", "/v1/ns/{ns}/erase", "?recursive=true", "", 200, nil},
 	} {
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K", "{id}", written.Operation).Replace(s.pattern) + s.suffix
 		r := apitest.Call(t, n, s.method, url, token, s.body, s.headers...)

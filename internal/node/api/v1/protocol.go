@@ -58,6 +58,8 @@ func (Protocol) WriteError(c *api.Call, e *dsv.Error) {
 	case e == api.ErrNoRoute:
 		e = unroutedError(c.R.URL)
 		c.SetCode(e.Code)
+	case e.Code == dsv.CodeInvalid:
+		e = adviseForURL(e, c.R.URL)
 	case e.Kind == dsv.KindUnauthenticated:
 		h.Set("Www-Authenticate", `Bearer realm="dsv"`)
 	}

@@ -39,6 +39,8 @@ func TestRightsOfEachRoute(t *testing.T) {
 		{"GET /v1/operations/" + operation, "", 0, true, 200},
 		{"GET /v1/ns", "", auth.List, true, 200},
 		{"GET /v1/ns?below=NS", "", auth.List, false, 200},
+		{"GET /v1/cluster/secrets?below=NS", "", auth.List, false, 200},
+		{"POST /v1/ns/NS/erase", "", auth.List | auth.Destroy, false, 200},
 		{"GET /v1/ns/watch?below=NS", "", auth.Watch, false, 200},
 		{"GET /v1/ns/NS/watch", "", auth.Watch, false, 200},
 		{"GET " + secrets, "", auth.List, false, 200},

@@ -88,6 +88,14 @@ func (Protocol) Routes() []api.Route {
 			Handle: handler(call.watchTree, "below", "cursor"),
 		},
 		{
+			Method: get, Pattern: "/v1/cluster/secrets", Guard: api.Authenticated,
+			Handle: handler(call.listTree, "below", "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by"),
+		},
+		{
+			Method: post, Pattern: ns + "/erase", Guard: api.Namespace, Verbs: auth.Destroy, Write: true,
+			Handle: handler(call.erase, "recursive"),
+		},
+		{
 			Method: post, Pattern: ns + "/env", Guard: api.Authenticated, Write: true,
 			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "allow", "at", "consistency"),
 		},

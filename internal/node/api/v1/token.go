@@ -21,6 +21,12 @@ func (c call) createChild() error {
 			return d.nonEmptyNames(name, &q.Roles)
 		case "verbs":
 			return d.nonEmptyNames(name, &q.Verbs)
+		case "namespace":
+			text, err := d.text(name)
+			if err != nil {
+				return err
+			}
+			return q.Namespace.UnmarshalText([]byte(text)) // It refuses "", which would keep all namespaces.
 		}
 		return intoVariables(map[string]any{"ttl_seconds": &seconds})(d, name)
 	}

@@ -7,13 +7,14 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/node/api"
 )
 
+// These are not 404, which clients take for a secret that is missing or already deleted.
 var (
-	// errNoRoute has the code by which clients detect that a node is too old for a route.
-	errNoRoute = dsv.E(dsv.KindNotFound, dsv.CodeNotFound,
-		"no such route: a namespace is one element of the path, with / written %2F")
-	errPathDecoded = dsv.E(dsv.KindNotFound, dsv.CodePathDecoded,
+	errNoRoute = dsv.E(dsv.KindInvalid, dsv.CodeNoRoute,
+		"no such route: /v1/openapi.json lists them. A namespace is one element of the path, with / written %2F")
+	errPathDecoded = dsv.E(dsv.KindInvalid, dsv.CodePathDecoded,
 		"the namespace in the path has a plain /, which must be written %2F. "+
 			"If a proxy decodes that, put - in the namespace's place, and send the namespace in the header X-DSV-Namespace")
 )
@@ -35,5 +36,8 @@ func unroutedError(u *url.URL) *dsv.Error {
 	if !hasEncodedSlash && decodedPath().MatchString(u.Path) {
 		return errPathDecoded
 	}
-	return errNoRoute
+	if isAPI := strings.Contains(u.Path, "/v1/") || strings.Contains(u.Path, "/ns/"); isAPI {
+		return errNoRoute
+	}
+	return api.ErrNoRoute
 }

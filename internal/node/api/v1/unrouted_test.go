@@ -25,19 +25,43 @@ func TestEveryDecodedPathHasItsOwnCode(t *testing.T) {
 			path := strings.NewReplacer("{ns}", ns, "{key}", "K").Replace(route.Pattern)
 			r := apitest.Call(t, n, route.Method, path, "", "")
 			namesHeader := route.Method == http.MethodHead || strings.Contains(r.Text, "X-DSV-Namespace")
-			if r.StatusCode != 404 || r.Header.Get("DSV-Code") != "path_decoded" || !namesHeader {
+			if r.StatusCode != 400 || r.Header.Get("DSV-Code") != "path_decoded" || !namesHeader {
 				t.Errorf("%s %s: %d %s", route.Method, path, r.StatusCode, r.Text)
 			}
 		}
 	}
 }
 
-// Clients tell by this code that a node is too old for a route.
-func TestUnknownRoutesStayNotFound(t *testing.T) {
+func TestUnknownRoutesLookLikeNoMissingSecret(t *testing.T) {
 	n := apitest.Serve(t, nil)
-	for _, path := range []string{"a/later", "a%2Fb/later", "a/secrets/K/later", "a%2fb/secrets/K/history", "a/secrets/"} {
-		apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/"+path, "", ""), 404, dsv.CodeNotFound)
+	for _, path := range []string{
+		"/v1/ns/a%2Ftenant", "/v1/ns/a/later", "/v1/ns/a%2Fb/later", "/v1/ns/a/secrets/K/later", "/v1/ns/a/secrets/",
+		"/v1/ns/a%2fb/secrets/K/history", "/ns/a/secrets/K", "/v2/ns/a/secrets/K", "/dsv/v1/ns/a/secrets/K",
+	} {
+		for _, method := range []string{"GET", "DELETE"} {
+			apitest.MustProblem(t, apitest.Call(t, n, method, path, "", ""), 400, dsv.CodeNoRoute)
+		}
 	}
+}
+
+func TestTheHintOnEscapingSaysWhatToSend(t *testing.T) {
+	n := apitest.Serve(t, nil)
+	token := n.Token(auth.AllVerbs, "")
+	for _, x := range []struct{ method, path, body, want string }{
+		{"POST", "/v1/ns/a/secrets/a%40b.com", `{"text":"x"}`, "send %2540"},
+		{"GET", "/v1/ns/a/secrets/a@b.com", "", "send %2540"},
+		{"GET", "/v1/ns/caf%C3%A9/secrets", "", "send %25C3%25A9"},
+		{"GET", "/v1/ns/a/secrets?prefix=a%40", "", "send %2540"},
+		{"GET", "/v1/cluster/secrets?below=a%40b", "", "send %2540"},
+		{"GET", "/v1/ns/a/secrets/100%25", "", "as %2525"},
+		{"POST", "/v1/ns/a/batch", `{"operations":[{"op":"get","key":"a@b"}]}`, "here %40"},
+	} {
+		p := apitest.MustProblem(t, apitest.Call(t, n, x.method, x.path, token, x.body), 400, dsv.CodeInvalid)
+		if !strings.HasSuffix(p.Detail, x.want) {
+			t.Errorf("%s: %s, want %s", x.path, p.Detail, x.want)
+		}
+	}
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/a%2540b.com", token, `{"text":"x"}`), 201)
 }
 
 func TestClientTakesNoDecodedPathForAnAbsentSecret(t *testing.T) {
