@@ -206,8 +206,12 @@ test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW nam
 	tests/interop/s3/run.sh
 
 .PHONY: test-clients
-test-clients: ## real clients of Vault and generated clients against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 25, Maven); LONG=1 for the long form
+test-clients: ## real clients of Vault against five nodes, and a comparison with OpenBao (pip, npm, micromamba, JDK 25, Maven); LONG=1 for the long form
 	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/clients/run.sh
+
+.PHONY: test-sdk
+test-sdk: ## the libraries for Python and Node.js: linters, packages, examples, and faults of five nodes beside the Go client (pip, npm)
+	tests/interop/sdk/run.sh
 
 .PHONY: test-vault-tools
 test-vault-tools: ## HashiCorp's Vault CLI, Agent and Proxy, Terraform, Nomad and Ansible against five nodes (pip, micromamba)

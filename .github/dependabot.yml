@@ -37,6 +37,11 @@ updates:
         exclude-patterns:
           - typescript # typescript-eslint supports a new release only later.
 
+  - package-ecosystem: pip
+    directories: [/sdk/python]
+    schedule: {interval: weekly}
+    cooldown: {default-days: 7}
+
   - package-ecosystem: github-actions
     directories: [/]
     schedule: {interval: weekly}

@@ -51,7 +51,7 @@ func isForeign(dir string) bool {
 	name := path.Base(dir)
 	hidden := strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_")
 	_, err := os.Stat(programs.InRoot(dir, "go.mod"))
-	return hidden || name == "testdata" || err == nil || dir == "dist" || dir == "bin"
+	return hidden || name == "testdata" || name == "node_modules" || err == nil || dir == "dist" || dir == "bin"
 }
 
 // documents returns everything that a user reads: all Markdown files, and docker-compose.yml for its comments.

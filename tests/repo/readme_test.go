@@ -4,14 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"flag"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 
@@ -125,6 +123,8 @@ func typePage(t *testing.T, exports, page string, texts ...string) string {
 	return output
 }
 
+const httpGuide = "docs/guide/http.md"
+
 // runProgram saves a page's example as a file, and checks what the command prints. The command gets the file as $1.
 func runProgram(t *testing.T, exports, page, language, name, command, want string) {
 	t.Helper()
@@ -135,30 +135,6 @@ func runProgram(t *testing.T, exports, page, language, name, command, want strin
 	if got := typeScript(t, exports, command, file); got != want {
 		t.Errorf("the program printed %q, want %q", got, want)
 	}
-}
-
-// brokenNode returns the URL of a server that closes each connection, so that a client has to try the next node.
-func brokenNode(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var accepting sync.WaitGroup
-	accepting.Go(func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			_ = conn.Close()
-		}
-	})
-	t.Cleanup(func() {
-		_ = listener.Close()
-		accepting.Wait()
-	})
-	return "https://" + listener.Addr().String()
 }
 
 // statusOnceHealthy stands for `dsvctl status`, because on a busy machine a node can be behind for a moment.
@@ -207,7 +183,10 @@ func TestGuide(t *testing.T) {
 		page := regexp.MustCompile(`--at \S+Z --yes`).ReplaceAllLiteralString(pageText(t, guide+"undo.md"), copied)
 		typeCommands(t, "", pageCommands(page))
 	})
-	t.Run("http", func(t *testing.T) { typeHTTPGuide(t, exports) })
+	t.Run("http", func(t *testing.T) {
+		need.Program(t, "curl")
+		typePage(t, exports, httpGuide)
+	})
 	t.Run("go-client", func(t *testing.T) {
 		root, err := programs.Root()
 		if err != nil {

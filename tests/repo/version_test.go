@@ -30,6 +30,8 @@ func TestReleaseNumbersAgree(t *testing.T) {
 		{"deploy/helm/dsv/Chart.yaml", `^version: (.*)`, version.Release},
 		{"deploy/helm/dsv/Chart.yaml", `^appVersion: "(.*)"`, version.Release},
 		{"internal/node/api/v1/openapi.json", `"info": \{[^}]*"version": "(.*)"`, version.Release},
+		{"sdk/python/pyproject.toml", `^version = "(.*)"`, strings.Replace(version.Release, "-dev", ".dev0", 1)},
+		{"sdk/node/package.json", `"version": "(\d+\.\d+\.\d+)`, strings.TrimSuffix(version.Release, "-dev")},
 		{"CHANGELOG.md", `^## (\S+)`, series},
 		{"docs/README.md", `^# DSV (\S+)`, series},
 	}

@@ -18,5 +18,6 @@ echo 'import { Client } from "dsvault";
 export const text: string = (await new Client().environment("a", { keys: ["K"] })).K.reveal();' >typed.ts
 "$sdk/node_modules/.bin/tsc" --noEmit --strict --module nodenext --skipDefaultLibCheck typed.ts
 
-cp "$sdk/examples/express.js" "$sdk/test/installed.js" .
+cp "$sdk"/examples/*.js "$sdk/test/installed.js" .
+test "$(node first.js)" = "[secret] hunter2"
 node --test installed.js

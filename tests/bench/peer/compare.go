@@ -80,6 +80,10 @@ func takeTurns(ctx context.Context, o options, r row, systems []*system) ([][]tu
 	}
 	var takeTurn []func() (turn, error)
 	for _, s := range systems {
+		if r.reader != nil {
+			takeTurn = append(takeTurn, func() (turn, error) { return s.readWithLibrary(ctx, o, r) })
+			continue
+		}
 		if r.burst {
 			takeTurn = append(takeTurn, func() (turn, error) { return s.startPrograms(ctx, r.clients, r.shape) })
 			continue
@@ -151,10 +155,11 @@ func printRoundTrips(w io.Writer, turns []turn, roundTrip time.Duration) {
 }
 
 // printRatio compares the median time of a lone or resting client, the whole time of a burst, and otherwise the rate.
+// Libraries are always compared by rate.
 func printRatio(w io.Writer, r row, ours, theirs []turn) {
 	what := "rate"
 	figure := func(t turn) float64 { return t.perSecond }
-	if r.clients == 1 || r.rest > 0 {
+	if r.clients == 1 && r.reader == nil || r.rest > 0 {
 		what = "time"
 		figure = func(t turn) float64 { return t.p50.Seconds() }
 	}

@@ -36,6 +36,7 @@ type options struct {
 	raftMultiplier int
 	bin            string
 	bao            string
+	libraries      string
 	against        string
 	alone          bool
 	embedded       bool
@@ -57,7 +58,7 @@ func main() {
 }
 
 func parseFlags() (o options) {
-	flag.Func("rows", "rows to measure, by comma (default: most); zones stands for all rows across zones: "+rowNames(), func(list string) (err error) {
+	flag.Func("rows", "rows to measure, by comma (default: most); zones and library stand for all rows that begin so: "+rowNames(), func(list string) (err error) {
 		o.rows, err = rowsNamed(list)
 		return err
 	})
@@ -75,6 +76,7 @@ func parseFlags() (o options) {
 	flag.IntVar(&o.raftMultiplier, "raft-multiplier", 5, "OpenBao's performance_multiplier: 5 is its own default, and 1 elects fastest")
 	flag.StringVar(&o.bin, "bin", "", "folder with dsvnode and dsvctl (default: built for the run)")
 	flag.StringVar(&o.bao, "bao", "bao", "OpenBao's program")
+	flag.StringVar(&o.libraries, "libraries", "", "folder in which run.sh has installed the libraries for Python and Node.js")
 	flag.StringVar(&o.against, "against", "", "compare with the dsvnode and dsvctl of this folder in place of OpenBao")
 	flag.BoolVar(&o.alone, "alone", false, "measure DSV alone")
 	flag.BoolVar(&o.embedded, "embedded", false, "use the embedded broker, which needs no warming, in place of Kafka")

@@ -57,7 +57,7 @@ func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir str
 	if err != nil {
 		return nil, err
 	}
-	s := &system{name: "OpenBao", tls: ours.Roots(), network: o.network}
+	s := &system{name: "OpenBao", tls: ours.Roots(), caFile: ours.Layout().CACert(), network: o.network}
 	b := &openBao{system: s, program: o.bao}
 	s.failover = b
 	s.stop = func() {
@@ -93,7 +93,7 @@ func startOpenBao(ctx context.Context, o options, ours *cluster.Cluster, dir str
 	}
 	s.addrs = b.addrs[:1]
 	s.allAddrs = b.addrs
-	return s, b.formRaft(ctx, ours.Layout().CACert())
+	return s, b.formRaft(ctx)
 }
 
 func makeBaoHome(home, config string) error {
@@ -140,11 +140,11 @@ type baoAnswer struct {
 }
 
 // formRaft returns when all nodes vote, the audit device is on, and the mount "secret" serves.
-func (b *openBao) formRaft(ctx context.Context, caFile string) error {
+func (b *openBao) formRaft(ctx context.Context) error {
 	s := b.system
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	ca, err := os.ReadFile(caFile)
+	ca, err := os.ReadFile(s.caFile)
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ type row struct {
 	prepare func(*system, context.Context, options) error // stores what the load needs; may be nil
 	do      operation
 	burst   bool          // in place of do, all clients start once, as programs do
+	reader  reader        // in place of do, a program reads with a library
 	fault   fault         // in place of do, a node fails
 	rest    time.Duration // before each request, a client waits between this time and twice as long
 	shape   shape         // see inShapes
@@ -58,6 +59,11 @@ var allRows = []row{
 	{name: "lone-read", clients: 1, prepare: (*system).storeWorkingSet, do: read},
 	{name: "lone-create", clients: 1, do: create(1, smallValue)},
 	{name: "lone-create-spread", clients: 1, do: create(manyNamespaces, smallValue)},
+	{name: "library-python-lone", clients: 1, prepare: (*system).storeWorkingSet, reader: pythonReader},
+	{name: "library-python", clients: 8, prepare: (*system).storeWorkingSet, reader: pythonReader},
+	{name: "library-python-async", clients: 8, prepare: (*system).storeWorkingSet, reader: pythonAsyncReader},
+	{name: "library-node-lone", clients: 1, prepare: (*system).storeWorkingSet, reader: nodeReader},
+	{name: "library-node", clients: 8, prepare: (*system).storeWorkingSet, reader: nodeReader},
 	{name: "programs", clients: 200, prepare: (*system).storeForPrograms, burst: true},
 	{name: "read-many", clients: 64, prepare: (*system).storeMany, do: readAny},
 	{name: "large", clients: 16, do: create(1, largeValue)},
@@ -159,7 +165,8 @@ func defaultRows(scale bool) ([]row, error) {
 	if scale {
 		return rowsNamed("read,read-any,create-spread")
 	}
-	return slices.DeleteFunc(slices.Clone(allRows), func(r row) bool { return r.name == "read-any" }), nil
+	isOptional := func(r row) bool { return r.name == "read-any" || r.reader != nil }
+	return slices.DeleteFunc(slices.Clone(allRows), isOptional), nil
 }
 
 func rowNames() string {
@@ -172,8 +179,9 @@ func rowNames() string {
 
 func rowsNamed(list string) (rows []row, err error) {
 	for name := range strings.SplitSeq(list, ",") {
-		if name == "zones" {
-			rows = append(rows, slices.DeleteFunc(slices.Clone(allRows), func(r row) bool { return !r.zoned() })...)
+		if name == "zones" || name == "library" {
+			isOther := func(r row) bool { return !strings.HasPrefix(r.name, name+"-") }
+			rows = append(rows, slices.DeleteFunc(slices.Clone(allRows), isOther)...)
 			continue
 		}
 		i := slices.IndexFunc(allRows, func(r row) bool { return r.name == name })

@@ -32,7 +32,7 @@ func (r row) inShapes(shapes []shape) (rows []row) {
 	switch {
 	case r.zoned():
 		shapes = []shape{direct}
-	case r.clients == 1:
+	case r.clients == 1, r.reader != nil:
 		shapes = []shape{oneNode}
 	}
 	for _, r.shape = range shapes {

@@ -15,6 +15,7 @@ import (
 type system struct {
 	name    string
 	tls     *tls.Config
+	caFile  string
 	token   string
 	nodes   []int // process ids
 	brokers []int
@@ -60,6 +61,7 @@ func startDSV(ctx context.Context, o options, name, bin, dir string) (s *system,
 		return nil, errors.Join(err, c.Close())
 	}
 	s = &system{name: name, tls: c.Roots(), token: string(token.Reveal()), cluster: c, network: o.network}
+	s.caFile = c.Layout().CACert()
 	s.stop = func() {
 		if err := c.Close(); err != nil {
 			step("stopping %s: %v", name, err)
