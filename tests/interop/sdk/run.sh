@@ -24,7 +24,10 @@ once python make_venv "$(cksum <tests/kit/pins/pip.txt)"
 	"$python" -m ruff format --check --config pyproject.toml $linted
 	"$python" -m mypy
 	"$python" -m pytest --quiet
-)
+) &
+checks=$!
+trap wait EXIT
 
 # Most scenarios wait for a client's retries.
 DSV_TEST_PYTHON=$python go test -vet=off -count=1 -parallel 12 -timeout 10m ./tests/interop/sdk "$@"
+wait "$checks"
