@@ -4,6 +4,7 @@
 deaf_ports() { on_each_kind deafen; }
 partial_partitions() { on_each_kind separate; }
 slow_disks() { on_each_kind slow_down; }
+full_disks() { on_each_kind fill_disk; }
 
 on_each_kind() {
 	local kind
@@ -25,9 +26,10 @@ half_break() {
 	play note_brokers "$victim"
 	"$1" "$victim"
 	play expect_writes
+	play expect_blame "$victim"
 	play check_brokers "$victim"
 	mend "$victim"
-	play settle
+	play settle_brokers
 }
 
 # drop NAME MATCH has the machine's firewall drop the packets that arrive and match.
@@ -75,7 +77,14 @@ lift_limit() {
 }
 before_finish() { lift_limit; }
 
+# fill_disk NAME also takes the blocks that are reserved for root. The file keeps what it has got when they run out.
+fill_disk() {
+	fallocate --length "$(stat --format %s "$work/$1.img")" "$work/$1.disk/filler" 2>/dev/null || true
+	[ "$(stat --file-system --format %a "$work/$1.disk")" = 0 ]
+}
+
 mend() {
+	rm -f "$work/$1.disk/filler"
 	ip netns exec "$1" nft flush ruleset
 	lift_limit
 }

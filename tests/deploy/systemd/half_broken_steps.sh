@@ -22,6 +22,26 @@ expect_writes() {
 	echo "the longest of $writes waits for a write took $longest ms"
 }
 
+# expect_blame VICTIM makes sure that the first finding begins with that machine, or with its node.
+expect_blame() { within 20 blames "$1"; }
+
+blames() {
+	local named
+	dsvctl status >status || true
+	sed -n 1,2p status
+	named=$(sed -n 2p status | grep -woE '(vault|n)[1-5]' | sed -n 1p)
+	[ "$named" = "$1" ] || [ "$named" = "n${1#vault}" ]
+}
+
+# settle_brokers also waits for a broker that was restarted, about which status only warns. Otherwise the next fault
+# would be the second at a time.
+settle_brokers() {
+	within 300 brokers_in_sync
+	settle
+}
+
+brokers_in_sync() { dsvctl status >status && ! grep -E 'broker-(down|slow)|out of sync' status; }
+
 # sound_brokers VICTIM prints which runs of the broker the other machines have.
 sound_brokers() {
 	local host
