@@ -14,6 +14,8 @@ fi
 if ! type prometheus-alertmanager amtool >/dev/null 2>&1; then
 	apt-get -qq update
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus-alertmanager && dpkg -x prometheus-alertmanager_*.deb .)
+	# Debian's build does not start without these templates at their installed place, so they stay.
+	install -D -m 0644 -t /usr/share/prometheus/alertmanager "$work"/usr/share/prometheus/alertmanager/*.tmpl
 fi
 type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" "$(../kit/pinned.sh pip kubernetes-validate)"
 type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge "$(../kit/pinned.sh conda kubernetes-helm)"
