@@ -94,7 +94,7 @@ var clusterLines = []line{
 			"record join", "record barrier", "record mark", "record confirm", "record chunk",
 			"row mh", "row mj", "row mk", "row rp", "row rq",
 			"row ra", "row re", "row rf", "row rg", "row rh", "row ri", "row rk", "row rl", "row rm", "row ro",
-			"row rt", "row ru", "row rv", "row rw", "row rx", "row ry", "row rz",
+			"row rr", "row rt", "row ru", "row rv", "row rw", "row rx", "row ry", "row rz",
 		},
 		write: func(*cell) {},
 		read: func(r *reader) {
