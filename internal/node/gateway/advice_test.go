@@ -106,6 +106,7 @@ func TestAdviceOnASealedMember(t *testing.T) {
 			waiting(health.DatabaseUnreachable): {"log in there", "password", "database-away.md", "!Wait"},
 			waiting(health.VersionTooOld):       {"too old", "Install the version", "upgrade.md", "!Wait"},
 			waiting(health.RootKeyMissing):      {"waits for its root key", "Start the keepers", "!Wait"},
+			waiting(health.DiskFull):            {"its disk is full"},
 			waiting(health.LogLost):             {"cannot finish starting", "!log rebuild", "!Wait"},
 
 			{Level: format.Newest - 1, Waiting: health.Starting.ID()}: {"too old", "!Wait"},

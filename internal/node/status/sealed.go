@@ -41,6 +41,7 @@ var sealReasons = map[string]sealReason{
 	health.VersionTooOld.ID(): sealTooOld,
 	health.DatabaseUnreachable.ID(): {", since it cannot reach its database or log in there",
 		"%s are sealed, since they cannot reach their databases or log in there", health.DatabaseUnreachable, health.CheckDatabaseLogin},
+	health.DiskFull.ID(): {", since its disk is full", "%s are sealed, since their disks are full", health.DiskFull, ""},
 	health.RootKeyMissing.ID(): {", and waits for its root key", "%s are sealed, and wait for their root keys",
 		health.RootKeyMissing, ""},
 }
