@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/keeper"
+	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
@@ -56,6 +57,7 @@ func (d *dataDir) openStore(ctx context.Context, root *keeper.Root) (store.Backe
 		EncryptionKey: root.Derive("store"),
 		Logger:        d.logger,
 		FreeFloor:     d.floor,
+		ReserveFloor:  replica.RemovalFloor(d.floor),
 		Ballast:       d.ballast,
 	}
 	defer opt.EncryptionKey.Wipe()

@@ -26,7 +26,7 @@ func smallDisks(c *core.Cluster, spare int64) (disks []*core.Disk) {
 
 func TestTheHeaviestWriterIsRefusedFirst(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		smallDisks(c, 4<<20)
+		disks := smallDisks(c, 4<<20)
 		n := c.Nodes[0]
 		team, _ := c.Grant("team", auth.Create|auth.Read, "team")
 		observer, _ := c.Grant("observer", auth.Observe, "")
@@ -76,6 +76,16 @@ func TestTheHeaviestWriterIsRefusedFirst(t *testing.T) {
 		if err := writeAsNewChild(); err != nil {
 			t.Errorf("after a purge: %v", err)
 		}
+
+		for _, d := range disks {
+			d.Full.Store(true)
+		}
+		c.ExchangeInfo(3)
+		st, err := n.Gateway.Cluster.Status(ctx, n.Session())
+		c.Must(err)
+		if health.Index(st.Findings, health.HeavyWriters) >= 0 {
+			t.Errorf("a caller is blamed for disks that something else has filled: %+v", st.Findings)
+		}
 	})
 }
 
@@ -86,6 +96,7 @@ func TestRemovalsAndRevocationsWorkBelowTheFloor(t *testing.T) {
 		put(t, n, "K", "v")
 		for _, d := range disks {
 			d.Low.Store(true)
+			d.Spare.Store(-core.DiskFloor * 7 / 8)
 		}
 		if _, err := send(n, dsv.OpPut, n.Session(), write("K", "w")); dsv.CodeOf(err) != dsv.CodeDiskFull {
 			t.Errorf("a put: %v", err)

@@ -114,6 +114,6 @@ func (in *Inspector) Info() *wire.Info {
 	return info
 }
 
-// TooFullToApply reports whether a member's free space is below half its floor, where it applies no more log records.
-// That holds before the member notices it, which it does only at the next record.
+// TooFullToApply reports whether a member's free space is below half its floor, where it applies log records only
+// while its reserve lasts. The member notices the end of that only at the next record.
 func TooFullToApply(free, floor int64) bool { return 0 <= free && free < floor/2 }

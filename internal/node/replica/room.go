@@ -54,11 +54,15 @@ func Removes(kind metapb.OpKind) bool {
 // FillsUp reports whether a member's free space is known, and below twice its floor.
 func FillsUp(free, floor int64) bool { return 0 <= free && free < 2*floor }
 
+// RemovalFloor returns the free space down to which a node takes removals, and applies the log. It is about what a store
+// needs to give the space of deleted rows back.
+func RemovalFloor(floor int64) int64 { return floor / 16 }
+
 // room decides whose writes a disk takes while it fills up.
 //
 // An account may then have added half as much as is left above the floor. So the heaviest writer is refused first, and
 // leaves twice its own share to the others. Requests that only remove something are counted apart, and have such a
-// share of the space above half the floor: they take space too, which the log and revocations need.
+// share of the space above RemovalFloor: they take space too, which the log and revocations need.
 type room struct {
 	db      *Database
 	space   func() (free, floor int64)
@@ -89,7 +93,7 @@ func (r *room) admit(q *checkedPrepare) error {
 	switch {
 	case floor == 0, q.onlyRemoves() && !FillsUp(free, floor):
 		return nil
-	case q.onlyRemoves() && r.writers.addRemoval(q.Account, size, share(free, floor/2)):
+	case q.onlyRemoves() && r.writers.addRemoval(q.Account, size, share(free, RemovalFloor(floor))):
 		return nil
 	case q.onlyRemoves(), 0 <= free && free < floor:
 		return r.db.clientError(store.ErrDiskFull)
@@ -142,7 +146,8 @@ func (r *room) report() []byte {
 			size += len(ns.Name)
 			return size > reportedNames
 		})
-		return w, w.Bytes >= minReportedBytes
+		// If the disk would stay below its floor without the account, something else has filled it.
+		return w, w.Bytes >= max(minReportedBytes, floor-free)
 	})
 	return wire.Marshal(&wire.Writers{Writers: heavy})
 }

@@ -24,6 +24,9 @@ type Options struct {
 	// ReadWriteReserve and compactions may use half of it. Free space is measured every 100 ms, so FreeFloor must
 	// exceed what is written in that time. 512 MiB is a good value, and 0 sets no limit.
 	FreeFloor int64
+	// ReserveFloor is a lower limit than half of FreeFloor, down to which ReadWriteReserve goes on within the newest
+	// write-ahead log, and the store frees the space of deleted rows. 0 means half of FreeFloor.
+	ReserveFloor int64
 	// Ballast is the size in bytes of the file BALLAST in Dir. Open deletes that file if the disk is too full to open
 	// the store, and the store writes it again when there is room. 64 MiB is a good value, and 0 means no file.
 	Ballast int64

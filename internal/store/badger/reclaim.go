@@ -1,6 +1,7 @@
 package badger
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -71,7 +72,7 @@ func (s *Store) reclaimDue(written, deleted int64, rested bool) bool {
 	// A merge that filled the disk would kill the process at its next commit. None writes more than the live rows.
 	flushed := min(written, s.opt.memTable)
 	merged := min(max(firstMerge+flushed, 2*mergeStep), max(size+flushed-deleted, 0))
-	hasRoom := free >= max(flushed+merged+minChanged, s.opt.FreeFloor/2)
+	hasRoom := free >= max(flushed+merged+minChanged, cmp.Or(s.opt.ReserveFloor, s.opt.FreeFloor/2))
 	urgent := free < 2*s.opt.FreeFloor && deleted >= minDeleted
 	worthwhile := rested && written+deleted >= max(minChanged, size/2)
 	return hasRoom && (urgent || worthwhile)
@@ -121,5 +122,6 @@ func (s *Store) rotate(engine reclaimer) (uint64, error) {
 	if err != nil {
 		return 0, s.fail(err)
 	}
+	s.moveCredit()
 	return s.snapshots.last(), nil
 }

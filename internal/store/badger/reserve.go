@@ -2,10 +2,13 @@ package badger
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 const (
@@ -14,6 +17,9 @@ const (
 	reserveStep = 1 << 20
 	// spareBallast is the part of the ballast, as a divisor, that Reserve may use up. The rest lets the store open.
 	spareBallast = 8
+	// allocationStep is how far the log is allocated ahead of the commits, and allocationMargin how far at least.
+	allocationStep   = 256 << 10
+	allocationMargin = 64 << 10
 )
 
 // Reserve lets ReadWriteReserve write a little more on a disk with less than half of the floor free, even on one that
@@ -34,17 +40,51 @@ func (s *Store) Reserve() {
 	if s.ctx.Err() != nil || s.failed.Load() != nil {
 		return
 	}
-	// A new log, and the table that the old one becomes, would need much more space.
+	if s.space.needsCredit() && s.logHasStep() && !s.allocateStep() && s.shortenBallast() {
+		s.allocateStep()
+	}
+}
+
+// checkReserve returns nil if ReadWriteReserve may write so many bytes. Between ReserveFloor and half of the floor it
+// allocates the log for them first, as Reserve does, but leaves the ballast alone. The caller is the writer.
+func (s *Store) checkReserve(size int64) error {
+	for {
+		err := s.space.check(size, s.opt.FreeFloor/2)
+		mayAllocate := errors.Is(err, store.ErrDiskFull) && s.aboveReserveFloor() && s.logHasStep()
+		if !mayAllocate || !s.allocateStep() {
+			return err
+		}
+	}
+}
+
+func (s *Store) aboveReserveFloor() bool {
+	if s.opt.ReserveFloor == 0 {
+		return false
+	}
+	free, err := s.opt.free(s.opt.Dir)
+	return err == nil && free >= s.opt.ReserveFloor
+}
+
+// logHasStep reports whether the newest log can take another step. A new log, and the table that the old one becomes,
+// would need much more space.
+func (s *Store) logHasStep() bool {
 	most := (s.wal.full - max(s.wal.table, s.wal.log)) / 2
-	if !s.space.needsCredit() || s.space.currentCredit()+reserveStep/2 > most {
-		return
+	return s.space.currentCredit()+reserveStep/2 <= most
+}
+
+// allocateStep adds a step to the credit, and reports whether the disk had the space.
+func (s *Store) allocateStep() bool {
+	if s.wal.allocate(reserveStep) != nil {
+		return false
 	}
-	err := s.wal.allocate(reserveStep)
-	if err != nil && s.shortenBallast() {
-		err = s.wal.allocate(reserveStep)
-	}
-	if err == nil {
-		s.space.addCredit(reserveStep / 2)
+	s.space.addCredit(reserveStep / 2)
+	return true
+}
+
+// moveCredit allocates the credit again in a log that has just begun, or else gives it up.
+func (s *Store) moveCredit() {
+	if credit := s.space.currentCredit(); credit > 0 && s.wal.allocate(2*credit) != nil {
+		s.space.addCredit(-credit)
 	}
 }
 
@@ -66,15 +106,41 @@ func (s *Store) shortenBallast() bool {
 
 // allocate gives the newest log the blocks for so many more bytes.
 func (w *wal) allocate(bytes int64) error {
+	if w.file == nil {
+		return errors.ErrUnsupported
+	}
 	f, err := os.OpenFile(w.file.Name(), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	info, err := f.Stat()
+	var end int64
 	if err == nil {
-		err = fallocate(f, min(disk.Allocated(info)+bytes, info.Size()))
+		end = min(max(disk.Allocated(info), w.log)+bytes, info.Size())
+		err = fallocate(f, end)
+	}
+	if err == nil {
+		w.allocated = end
 	}
 	return errors.Join(err, f.Close())
+}
+
+// allocateFor gives the newest log the blocks for a commit, or returns ErrDiskFull. Another program can take all free
+// space at once, and a write to the memory map would then kill the process. It ignores all other errors, since some file
+// systems cannot allocate ahead.
+func (w *wal) allocateFor(rows, bytes int64) error {
+	need := logBytes(rows, bytes) + allocationMargin
+	if w.log+need <= w.allocated {
+		return nil
+	}
+	err := w.allocate(need + allocationStep)
+	if errors.Is(err, syscall.ENOSPC) {
+		return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
+	}
+	if err != nil {
+		w.allocated = w.log + need + allocationStep
+	}
+	return nil
 }
 
 // needsCredit reports whether ReadWriteReserve depends on its credit, and has too little of it.

@@ -262,6 +262,20 @@ func (t *txn) CommitNoSync() error {
 	return err
 }
 
+func (t *txn) checkSpace() error {
+	var err error
+	// Deletions free space only after a compaction, so they may use the reserve too.
+	if t.mode == store.ReadWriteReserve || !t.puts {
+		err = t.s.checkReserve(t.size)
+	} else {
+		err = t.s.space.check(t.size, t.s.opt.FreeFloor)
+	}
+	if err != nil || t.s.opt.FreeFloor == 0 {
+		return err
+	}
+	return t.s.wal.allocateFor(int64(len(t.writes)), t.size)
+}
+
 // commit hands the writes to Badger and makes them visible, but not durable. It returns the number of the newest commit
 // that the transaction made or saw.
 func (t *txn) commit() (uint64, error) {
@@ -273,12 +287,7 @@ func (t *txn) commit() (uint64, error) {
 	if len(t.writes) == 0 {
 		return t.revision, nil
 	}
-	floor := t.s.opt.FreeFloor
-	// Deletions free space only after a compaction, so they may use the reserve too.
-	if t.mode == store.ReadWriteReserve || !t.puts {
-		floor /= 2
-	}
-	if err := t.s.space.check(t.size, floor); err != nil {
+	if err := t.checkSpace(); err != nil {
 		return 0, err
 	}
 	if hook.FailPoint(hook.StoreCommit, t.writes) {

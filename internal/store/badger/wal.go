@@ -31,6 +31,8 @@ type wal struct {
 	table int64  // estimated bytes in its memtable
 	full  int64  // size of log or table from which Badger may begin the next log
 
+	allocated int64 // bytes at the start of the newest log that are known to have their blocks
+
 	mu   sync.Mutex // held while file is synced or replaced
 	file *os.File   // the newest log
 	err  error      // first error of a sync, which is kept because the kernel reports it only once
@@ -121,8 +123,10 @@ func (w *wal) use(path string) error {
 // skip list has towers of 1.5 levels on average, and of up to 20 bytes in the log.
 func (w *wal) count(rows, bytes int64) {
 	w.table += bytes + 40*rows
-	w.log += bytes + 20*rows + 40
+	w.log += logBytes(rows, bytes)
 }
+
+func logBytes(rows, bytes int64) int64 { return bytes + 20*rows + 40 }
 
 // beforeCommit syncs the newest log if that is so full that Badger may begin a new one for the commit.
 func (w *wal) beforeCommit(rows, bytes int64) error {
@@ -150,6 +154,7 @@ func (w *wal) afterCommit(rows, bytes int64) error {
 	defer w.mu.Unlock()
 	w.log = 0
 	w.table = 0
+	w.allocated = 0
 	w.count(rows, bytes)
 	if w.err == nil {
 		w.err = w.fsync(w.file)

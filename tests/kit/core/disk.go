@@ -13,9 +13,9 @@ import (
 type Disk struct {
 	store.Store
 	Low  atomic.Bool // below the floor: no new work, but the log is applied
-	Full atomic.Bool // below half of it: nothing is written
+	Full atomic.Bool // no byte is free: nothing is written
 
-	Spare atomic.Int64 // the bytes that are otherwise free above the floor; 0 is plenty
+	Spare atomic.Int64 // the bytes that are otherwise free above the floor; 0 is plenty, and less deepens Low
 }
 
 // FillableDisk restarts the node on a Disk.
@@ -40,7 +40,7 @@ func (n *Node) space() (free, floor int64) {
 	case d.Full.Load():
 		return 0, DiskFloor
 	case d.Low.Load():
-		return DiskFloor - 1, DiskFloor
+		return DiskFloor - 1 + min(d.Spare.Load(), 0), DiskFloor
 	}
 	return DiskFloor + cmp.Or(d.Spare.Load(), 10*DiskFloor), DiskFloor
 }
