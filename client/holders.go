@@ -43,8 +43,8 @@ type extendedHolders interface {
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 
 	SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o WriteOptions) error
-	// AllowsAll reports whether the token may list all keys of a namespace, and with values read them too.
-	AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error)
+	// AllowsAll reports whether an identity may list all keys of a namespace, and with values read them too.
+	AllowsAll(me dsv.Identity, ns dsv.Namespace, values bool) bool
 	// AllowTree refuses unless the token has the verbs on all secrets in and below a namespace.
 	AllowTree(ctx context.Context, ns dsv.Namespace, verbs []string) error
 	// CheckPurges returns the error with which a batch of purges would be refused for the sake of a rotation record.

@@ -20,10 +20,10 @@ var errKeepsChanging = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch,
 // rounds in a row must find the same versions. It then reads those by their numbers.
 func (c *Client) resolveLayers(ctx context.Context, ns dsv.Namespace, o dsv.EnvironmentOptions, values bool) (dsv.Environment, error) {
 	var earlier dsv.Environment
-	allowsAll := map[dsv.Namespace]bool{}
+	rights := c.newLayerSource(o, values).knownRights
 	for range maxResolutions {
 		src := c.newLayerSource(o, values)
-		src.allowsAll = allowsAll
+		src.knownRights = rights
 		env, err := layers.Resolve(ctx, src, ns, o)
 		if err != nil {
 			return dsv.Environment{}, err
@@ -60,29 +60,24 @@ func sameVersions(a, b dsv.Environment) bool {
 
 // readValues completes the secrets of an environment.
 func (src *layerSource) readValues(ctx context.Context, env dsv.Environment) error {
+	const fewGets = 8
+	wanted := map[string][]*dsv.Found{}
+	for i, secret := range env.Secrets {
+		wanted[secret.Namespace] = append(wanted[secret.Namespace], &env.Secrets[i])
+	}
 	for _, layer := range env.Layers {
-		var wanted []*dsv.Found
-		for i := range env.Secrets {
-			if env.Secrets[i].Namespace == layer.String() {
-				wanted = append(wanted, &env.Secrets[i])
+		if len(wanted[layer.String()]) > fewGets {
+			if _, _, err := src.listIfAllowed(ctx, layer); err != nil {
+				return err
 			}
 		}
-		if err := src.readLayer(ctx, layer, wanted); err != nil {
-			return err
-		}
 	}
-	return nil
+	return eachAtOnce(env.Layers, func(layer dsv.Namespace) error { return src.readLayer(ctx, layer, wanted[layer.String()]) })
 }
 
 // readLayer reads in batches where it can. A batch is always strict, and has no labels, so those must come from a list.
-func (src *layerSource) readLayer(ctx context.Context, layer dsv.Namespace, wanted []*dsv.Found) (err error) {
-	const fewGets = 8
+func (src *layerSource) readLayer(ctx context.Context, layer dsv.Namespace, wanted []*dsv.Found) error {
 	listed, isListed := src.listed[layer]
-	if len(wanted) > fewGets {
-		if listed, isListed, err = src.listIfAllowed(ctx, layer); err != nil {
-			return err
-		}
-	}
 	if isListed && cmp.Or(src.options.Consistency, dsv.Strict) == dsv.Strict {
 		for part := range slices.Chunk(wanted, dsv.MaxBatchOps) {
 			if err := src.readBatch(ctx, layer, part, listed); err != nil {

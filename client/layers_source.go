@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/protocol/layers"
@@ -23,22 +25,42 @@ type layerSource struct {
 
 	allowsUnprotected bool // a protected environment may have a layer that is not
 
-	allowsAll map[dsv.Namespace]bool
+	*knownRights
+	stack     []dsv.Namespace // the layers of the namespace whose record was read last
 	listed    map[dsv.Namespace]map[dsv.Key]dsv.Name
 	answers   int             // about secrets; each comes from another snapshot
 	unchecked []dsv.Namespace // as in dsv.Environment
 }
 
+// knownRights is what the rounds of one read share.
+type knownRights struct {
+	me        *dsv.Identity // nil until it is needed
+	allowsAll map[dsv.Namespace]bool
+}
+
 func (c *Client) newLayerSource(o dsv.EnvironmentOptions, values bool) *layerSource {
-	return &layerSource{c: c, options: o, values: values, allowsAll: map[dsv.Namespace]bool{}, listed: map[dsv.Namespace]map[dsv.Key]dsv.Name{}}
+	rights := &knownRights{allowsAll: map[dsv.Namespace]bool{}}
+	return &layerSource{c: c, options: o, values: values, knownRights: rights, listed: map[dsv.Namespace]map[dsv.Key]dsv.Name{}}
+}
+
+func (src *layerSource) identity(ctx context.Context) (dsv.Identity, error) {
+	if src.me == nil {
+		me, err := src.c.WhoAmI(ctx)
+		if err != nil {
+			return me, err
+		}
+		src.me = &me
+	}
+	return *src.me, nil
 }
 
 func (src *layerSource) Inheritance(ctx context.Context, ns dsv.Namespace) (dsv.Inheritance, error) {
 	record, err := src.c.Inheritance(ctx, ns, &dsv.ReadOptions{Consistency: src.options.Consistency})
+	src.stack = slices.Concat(record.Inherits, src.options.Inherits, []dsv.Namespace{ns})
 	if err != nil || !src.c.EndToEnd() || len(record.Inherits) == 0 || src.allowsUnprotected {
 		return record, err
 	}
-	me, err := src.c.WhoAmI(ctx) // The namespace may have been protected after its list was set.
+	me, err := src.identity(ctx) // The namespace may have been protected after its list was set.
 	if err != nil {
 		return record, err
 	}
@@ -50,6 +72,9 @@ func (src *layerSource) Watch(ctx context.Context, ns dsv.Namespace, before *dsv
 }
 
 func (src *layerSource) Keys(ctx context.Context, ns dsv.Namespace) (map[dsv.Key]bool, error) {
+	if err := src.listStack(ctx); err != nil {
+		return nil, err
+	}
 	listed, isAllowed, err := src.listIfAllowed(ctx, ns)
 	if err == nil && !isAllowed {
 		err = src.denialOfAll(ctx, ns)
@@ -90,8 +115,12 @@ func (src *layerSource) mayListAll(ctx context.Context, ns dsv.Namespace) (isAll
 		return isAllowed, nil
 	}
 	if src.c.EndToEnd() {
-		isAllowed, err = atExtendedHolders(ctx, src.c, "list", ns, func(ctx context.Context, h extendedHolders) (bool, error) {
-			return h.AllowsAll(ctx, ns, src.values)
+		var me dsv.Identity
+		if me, err = src.identity(ctx); err != nil {
+			return false, err
+		}
+		isAllowed, err = atExtendedHolders(ctx, src.c, "list", ns, func(_ context.Context, h extendedHolders) (bool, error) {
+			return h.AllowsAll(me, ns, src.values), nil
 		})
 	} else {
 		// This package knows no rules, so a key that none names stands for all.
@@ -124,27 +153,77 @@ func (src *layerSource) listIfAllowed(ctx context.Context, ns dsv.Namespace) (ma
 	if isAllowed, err := src.mayListAll(ctx, ns); err != nil || !isAllowed {
 		return nil, false, err
 	}
+	if err := src.list(ctx, ns); err != nil {
+		return nil, false, err
+	}
+	return src.listed[ns], true, nil
+}
+
+// listStack lists the layers ahead of the resolver, which asks for one after another.
+func (src *layerSource) listStack(ctx context.Context) error {
+	if !src.options.At.IsZero() { // The list of that time may be another.
+		return nil
+	}
+	var wanted []dsv.Namespace
+	for _, layer := range src.stack {
+		isAllowed, err := src.mayListAll(ctx, layer)
+		if err != nil || !isAllowed {
+			return nil // The resolver meets this too, if it needs the layer.
+		}
+		if src.listed[layer] == nil && !slices.Contains(wanted, layer) {
+			wanted = append(wanted, layer)
+		}
+	}
+	return src.list(ctx, wanted...)
+}
+
+// list fetches the names of several namespaces at once.
+func (src *layerSource) list(ctx context.Context, namespaces ...dsv.Namespace) error {
+	var mu sync.Mutex
+	return eachAtOnce(namespaces, func(ns dsv.Namespace) error {
+		listed, pages, err := src.allPages(ctx, ns)
+		if err != nil {
+			return err
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		src.listed[ns] = listed
+		src.answers += pages
+		return nil
+	})
+}
+
+func (src *layerSource) allPages(ctx context.Context, ns dsv.Namespace) (map[dsv.Key]dsv.Name, int, error) {
 	listed := map[dsv.Key]dsv.Name{}
 	o := dsv.ListOptions{Limit: dsv.MaxList, Deleted: true, SyncMarks: true, Consistency: src.options.Consistency}
-	for {
+	for pages := 1; ; pages++ {
 		page, err := src.c.List(ctx, ns, &o)
 		if err != nil {
-			return nil, false, err
+			return nil, 0, err
 		}
-		src.answers++
 		for _, name := range page.Names {
 			key, err := dsv.ParseKey(name.Key)
 			if err != nil {
-				return nil, false, err
+				return nil, 0, err
 			}
 			listed[key] = name
 		}
 		if page.Next <= o.After {
-			src.listed[ns] = listed
-			return listed, true, nil
+			return listed, pages, nil
 		}
 		o.After = page.Next
 	}
+}
+
+// eachAtOnce returns the error of the lowest layer that has one, after all calls have ended.
+func eachAtOnce(namespaces []dsv.Namespace, do func(dsv.Namespace) error) error {
+	errs := make([]error, len(namespaces))
+	var group sync.WaitGroup
+	for i, ns := range namespaces {
+		group.Go(func() { errs[i] = do(ns) })
+	}
+	group.Wait()
+	return cmp.Or(errs...)
 }
 
 func (src *layerSource) Look(ctx context.Context, ns dsv.Namespace, keys []dsv.Key) ([]layers.State, error) {

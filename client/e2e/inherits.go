@@ -52,13 +52,12 @@ func (e envSecrets) Inheritance(ctx context.Context, ns dsv.Namespace, how dsv.C
 	return record, layers.CheckProtected(active.Protected, ns, record.Inherits)
 }
 
-func (s *session) AllowsAll(ctx context.Context, ns dsv.Namespace, values bool) (bool, error) {
+func (*session) AllowsAll(me dsv.Identity, ns dsv.Namespace, values bool) bool {
 	verbs := auth.List
 	if values {
 		verbs |= auth.Read
 	}
-	me, err := s.whoami(ctx)
-	return err == nil && auth.CallerWith(me.Rules).AllowNamespace(verbs, ns) == nil, err
+	return auth.CallerWith(me.Rules).AllowNamespace(verbs, ns) == nil
 }
 
 // SetInherits only checks a dry run, as far as a client can.
