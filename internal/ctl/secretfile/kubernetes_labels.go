@@ -3,6 +3,7 @@ package secretfile
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -22,6 +23,16 @@ const (
 	KubernetesLabelPrefix      = "dsv.kubernetes-label."
 	KubernetesAnnotationPrefix = "dsv.kubernetes-annotation."
 )
+
+// WithoutManifest returns labels that no longer say which Kubernetes Secret a value belongs to. Its type stays.
+func WithoutManifest(labels dsv.Labels) dsv.Labels {
+	rest := labels.Map()
+	maps.DeleteFunc(rest, func(label, _ string) bool {
+		return strings.HasPrefix(label, "dsv.kubernetes-") && label != KubernetesType
+	})
+	labels, _ = dsv.LabelsOf(rest) // A subset of valid labels is valid.
+	return labels
+}
 
 // lastApplied is the annotation in which kubectl keeps a copy of the manifest. It writes it anew on each apply.
 const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"

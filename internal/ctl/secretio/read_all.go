@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
+	"github.com/dsvault/dsv/internal/ctl/secretfile"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
@@ -65,6 +66,16 @@ func (s Snapshot) Origins() map[string]string {
 	return all
 }
 
+// detachInherited keeps an export of an environment from being applied over the Kubernetes Secret of a lower layer.
+func (s Snapshot) detachInherited(lower []string) {
+	for name, layer := range s.Origins() {
+		if found := s[name]; slices.Contains(lower, layer) {
+			found.Labels = secretfile.WithoutManifest(found.Labels)
+			s[name] = found
+		}
+	}
+}
+
 // WrappedFaults returns each [dotenv.WrappedFault].
 func (s Snapshot) WrappedFaults() []dsv.Fault {
 	return lists.FilterMap(slices.Sorted(maps.Keys(s)), func(name string) (dsv.Fault, bool) { return dotenv.WrappedFault(s[name]) })
@@ -95,6 +106,7 @@ func (o *ReadOptions) ReadAll(ctx context.Context, a *cmdutil.App, c *client.Cli
 		}
 		all, hasChanged, err := o.readListed(ctx, a, c, l, from)
 		if !hasChanged || attempt == resolve.MaxAttempts {
+			all.detachInherited(layers[:len(layers)-1])
 			return all, err
 		}
 		a = a.WithStderr(io.Discard) // The notes would be the same.
