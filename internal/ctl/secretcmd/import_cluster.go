@@ -64,6 +64,7 @@ func (o *importOptions) importCluster(ctx context.Context, a *cmdutil.App, c *cl
 	if err := confirmPruning(ctx, o.question, s, name); err != nil {
 		return err
 	}
+	s.Confirm = func(arrivals transfer.Arrivals) error { return o.confirmOverrides(ctx, a, c, arrivals) }
 	err = s.Run(ctx)
 	printsChanges := o.dryRun || a.Flags.WantsData()
 	if !printsChanges || err != nil && len(s.Changes) == 0 {

@@ -3,6 +3,7 @@ package secretcmd
 import (
 	"context"
 	"io"
+	"maps"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -13,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/migrate/legacy"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/secretio"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
 )
 
@@ -42,6 +44,9 @@ func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *cl
 		return cmdutil.Usage(from + " has no history: --history takes vault:MOUNT[/PATH], dsv:CONTEXT, or the directory of a cluster of release 0.1")
 	}
 	h, err := in.Inspect(ctx, c, from, source)
+	if err == nil {
+		err = o.confirmOverrides(ctx, a, c, h.Arrivals())
+	}
 	switch {
 	case err != nil:
 	case o.dryRun:
@@ -56,6 +61,21 @@ func (o *importOptions) importHistory(ctx context.Context, a *cmdutil.App, c *cl
 		a.Note("--history needs the import, history and read rights, and destroy for an entry with max_versions")
 	}
 	return err
+}
+
+// confirmOverrides asks before an import hides values that an environment inherits. An override of a value that comes
+// from the source too is meant.
+func (o *importOptions) confirmOverrides(ctx context.Context, a *cmdutil.App, c *client.Client, arrivals transfer.Arrivals) error {
+	overrides, err := secretio.FindOverrides(ctx, a, c, arrivals.New...)
+	maps.DeleteFunc(overrides, func(p dsv.Path, override secretio.Override) bool {
+		return arrivals.All[dsv.Path{NS: override.Layer, Key: p.Key}]
+	})
+	if err != nil || len(overrides) == 0 {
+		return err
+	}
+	overrides.Note(a, "would override")
+	name := overrides.Paths()[0].NS.String()
+	return o.question.Ask(name, "this overrides %s in %s", output.Pluralize(len(overrides), "inherited value"), a.ClusterName())
 }
 
 func printHistoryPlan(a *cmdutil.App, h *transfer.HistoryImport) error {

@@ -29,6 +29,7 @@ type Sync struct {
 	Verify         bool     // inspect all secrets, and compare all values
 	DryRun         bool
 	Note           output.NoteFunc
+	Confirm        func(Arrivals) error // may be nil; it is called before the first write
 
 	// Changes is what Run has done, or would do.
 	Changes []SyncChange
@@ -134,6 +135,11 @@ func (s *Sync) Run(ctx context.Context) error {
 	}
 	if err := s.checkLocks(ctx, work); err != nil {
 		return err
+	}
+	if s.Confirm != nil {
+		if err := s.Confirm(s.arrivals(work)); err != nil {
+			return err
+		}
 	}
 	s.noteOldSource()
 	s.check.warn(s.Note, lists.FilterMap(work, s.pendingWriteOf))
