@@ -44,8 +44,8 @@ knows: see dsvctl ns inherit. The first one is the default. --context,
 environments without -e. A new project file records the context in use, and the
 template .env.dsv if that exists.
 
--n A,B keeps the layers in the project file, where only dsvctl sees them. If B
-has never had a secret, they are recorded in the cluster too.
+-n A,B keeps the layers in the project file, where only dsvctl sees them. A new
+environment like -e prod -n shop/base,shop/prod is recorded in the cluster too.
 
 Without these flags, show the nearest project file and ask whether you accept
 it. Until you do, a file from somebody else has no effect, and commands below it

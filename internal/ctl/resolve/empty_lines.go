@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/layers"
 )
 
 // CheckEmptyLines refuses a template whose line KEY= would hide a secret KEY of the environment, since sample files
@@ -34,7 +35,7 @@ func (e *File) CheckEmptyLines(ctx context.Context, c *client.Client, note outpu
 	}
 	silent := func(string, ...any) {} // The read of the references gives the same notes.
 	found, err := e.Locate(ctx, c, silent, ns, readable)
-	if code := dsv.CodeOf(err); err != nil && code != dsv.CodeDenied && code != dsv.CodeUnusedLayer {
+	if err != nil && dsv.CodeOf(err) != dsv.CodeDenied && !layers.IsLastUnused(err) {
 		return err
 	}
 	var faults []dsv.Fault

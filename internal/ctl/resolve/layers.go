@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
+	"github.com/dsvault/dsv/internal/protocol/layers"
 )
 
 // Layers returns the namespaces of references that name none, as the last read has found them. Later ones win.
@@ -34,20 +35,20 @@ func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.No
 	if len(sought) == 0 {
 		return nil
 	}
-	layers, err := s.LayersOf(ctx, c, s.NS)
+	stack, err := s.LayersOf(ctx, c, s.NS)
 	if err != nil {
 		return err
 	}
-	if s.layers = layers; len(layers) == 1 && !s.isPinned() {
+	if s.layers = stack; len(stack) == 1 && !s.isPinned() {
 		return nil
 	}
 	keys := lists.Map(sought, func(r dotenv.Ref) dsv.Key { return r.Key })
 	found, err := s.Locate(ctx, c, note, s.NS, keys)
-	if dsv.CodeOf(err) == dsv.CodeUnusedLayer && len(stored) > 0 { // This is the first write to the last layer.
+	if layers.IsLastUnused(err) && len(stored) > 0 { // This is the first write to the last layer.
 		below := s.Options
-		below.Fallbacks = layers[:len(layers)-2]
-		found, err = below.Locate(ctx, c, note, layers[len(layers)-2], keys)
-		found.Layers = layers
+		below.Fallbacks = stack[:len(stack)-2]
+		found, err = below.Locate(ctx, c, note, stack[len(stack)-2], keys)
+		found.Layers = stack
 	}
 	if err != nil {
 		return err

@@ -15,7 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/output"
-	"github.com/dsvault/dsv/internal/ctl/resolve"
+	"github.com/dsvault/dsv/internal/protocol/layers"
+	"github.com/dsvault/dsv/internal/protocol/request"
 )
 
 type inheritOptions struct {
@@ -35,7 +36,9 @@ inherits itself does not count. Without LAYER, show the list.
 
 The command shows which values change, and asks. It needs the read right on
 every layer, and the rights to change the limits of NS. Inheriting grants no
-right, so the command refuses while a reader of NS could not read every layer.`,
+right, so the command refuses while a reader of NS could not read every layer.
+It also refuses a layer that has never had a secret, unless that is an
+environment itself.`,
 		Example:           "  dsvctl ns inherit shop/prod shop/base\n  dsvctl ns inherit shop/prod shop/base shop/eu --dry-run",
 		ValidArgsFunction: lookup.CompleteNamespaces(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -82,11 +85,11 @@ func (o *inheritOptions) set(ctx context.Context, a *cmdutil.App, c *client.Clie
 	if err != nil {
 		return err
 	}
+	if len(plan.Unused) > 0 {
+		return request.WithOp(layers.UnusedLowerLayer(plan.Unused[0]), "set inherits", ns.String())
+	}
 	if err := a.Print(plan, func(w io.Writer) { keyEffectRows(w, plan.Keys) }); err != nil {
 		return err
-	}
-	for _, layer := range plan.Unused {
-		a.Note(resolve.UnusedWarning, layer)
 	}
 	count := output.Pluralize(len(plan.Keys), "value")
 	if o.DryRun {

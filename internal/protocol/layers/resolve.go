@@ -131,13 +131,13 @@ func (s *search) lookIn(ctx context.Context, layer dsv.Namespace) error {
 	return nil
 }
 
-// checkUnused looks for layers whose names may be misspelt. It refuses the last one, because all overrides would be
-// missing, and a program would start on shared values.
+// checkUnused looks for layers whose names may be misspelt. Unless the list is recorded, it refuses them, because their
+// overrides would be missing, and a program would start on shared values.
 func (s *search) checkUnused(ctx context.Context, env *dsv.Environment) error {
 	if len(s.layers) == 1 {
 		return nil
 	}
-	for _, layer := range s.layers {
+	for _, layer := range slices.Backward(s.layers) {
 		isLast := layer == env.Namespace
 		if isLast && s.recorded {
 			continue
@@ -148,15 +148,29 @@ func (s *search) checkUnused(ctx context.Context, env *dsv.Environment) error {
 			return err
 		case err != nil && isLast:
 			env.Unchecked = append(env.Unchecked, layer)
-		case isUnused && isLast:
+		case !isUnused:
+		case isLast:
 			return dsv.E(dsv.KindNotFound, dsv.CodeUnusedLayer, fmt.Sprintf(
 				"the last layer %s has never had a secret: check its name. If it is to have none, run dsvctl ns inherit %[1]s %s",
 				layer, strings.ReplaceAll(Join(s.layers[:len(s.layers)-1]), ",", " ")))
-		case isUnused:
-			env.Unused = append(env.Unused, layer)
+		case !s.recorded:
+			return UnusedLowerLayer(layer)
+		default:
+			env.Unused = slices.Insert(env.Unused, 0, layer)
 		}
 	}
 	return nil
+}
+
+// UnusedLowerLayer returns the error for inheriting from a namespace that has never had a secret.
+func UnusedLowerLayer(layer dsv.Namespace) error {
+	return &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeUnusedLayer, Field: "inherits", Detail: fmt.Sprintf(
+		"from %s, which has never had a secret: check its name. If it is to have none, run dsvctl ns inherit %[1]s --none", layer)}
+}
+
+// IsLastUnused reports whether a read has failed because the last layer has never had a secret.
+func IsLastUnused(err error) bool {
+	return dsv.CodeOf(err) == dsv.CodeUnusedLayer && dsv.AsError(err).Field == ""
 }
 
 // isUnused reports whether a layer has never had a secret, and is no environment either.

@@ -95,6 +95,12 @@ func (s *shop) put(layer dsv.Namespace, keys ...string) (last dsv.Written) {
 	return last
 }
 
+// use makes a layer one that has had a secret.
+func (s *shop) use(layer dsv.Namespace) {
+	s.put(layer, "FORMER")
+	must(s.c.Delete(s.Context(), in(layer, "FORMER"), nil))
+}
+
 func (s *shop) move(from, to dsv.Path) {
 	h := must(s.c.History(s.Context(), from, nil))
 	value := must(s.c.Get(s.Context(), from, nil)).Value
@@ -180,6 +186,7 @@ func TestOnlyADeleteOrAMoveDownUncoversAValue(t *testing.T) {
 
 func TestAnExpiredOverrideHidesTheLowerValue(t *testing.T) {
 	eachWay(t, func(s *shop) {
+		s.use(s.team)
 		s.put(s.base, "K")
 		written := must(s.c.Put(s.Context(), in(s.own, "K"), text("own"), &client.WriteOptions{TTL: time.Second}))
 		time.Sleep(time.Until(written.Expires.Time))
@@ -192,6 +199,7 @@ func TestAnExpiredOverrideHidesTheLowerValue(t *testing.T) {
 
 func TestAnEarlierTimeHasItsOwnLayersAndVersions(t *testing.T) {
 	eachWay(t, func(s *shop) {
+		s.use(s.team)
 		s.put(s.base, "A", "B", "LATE")
 		elsewhere := fresh(path.Dir(s.own.String()))
 		s.put(elsewhere, "LATE")
@@ -221,6 +229,19 @@ func TestALastLayerThatNeverHadASecretMustBeRecorded(t *testing.T) {
 				s.Errorf("got %+v and %v", env, err)
 			}
 		}
+	})
+}
+
+func TestALowerLayerThatNeverHadASecretIsRefusedUnlessRecorded(t *testing.T) {
+	eachWay(t, func(s *shop) {
+		s.put(s.base, "K")
+		s.put(s.own, "OWN")
+		if s.given != nil {
+			_, err := s.c.Environment(s.Context(), s.own, s.options("K"))
+			wantError(s.T, err, dsv.CodeUnusedLayer, s.team.String())
+			s.use(s.team)
+		}
+		s.want(s.options(), "K=base OWN=own")
 	})
 }
 
