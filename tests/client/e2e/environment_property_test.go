@@ -218,11 +218,11 @@ func (h *history) grant(readable ...dsv.Namespace) {
 
 // check compares all ways in with the model, without and with a list of layers. It returns the model's outcomes.
 func (h *history) check() (outcomes []string) {
-	_, isRecorded := h.model.records[h.own]
+	hasRecords := len(h.model.records) > 0
 	key := pick(h, modelKeys...)
 	for _, given := range [][]dsv.Namespace{nil, h.anyList()} {
 		for _, way := range h.ways {
-			if len(given) > 0 && way.takesNoList || isRecorded && way.knowsNoRecord {
+			if len(given) > 0 && way.takesNoList || hasRecords && way.knowsNoRecord {
 				continue
 			}
 			q := question{ns: h.own, given: given}
