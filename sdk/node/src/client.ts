@@ -12,6 +12,7 @@ import type { Reply } from "./endpoint.ts";
 import { InvalidError, NotFoundError } from "./errors.ts";
 import { load } from "./load.ts";
 import { escapeKey, escapeNamespace, unescapeName } from "./names.ts";
+import { checkOptions, known } from "./options.ts";
 import { Secret } from "./secret.ts";
 import { Session } from "./session.ts";
 import type * as api from "./types.ts";
@@ -48,6 +49,7 @@ export class Client implements Disposable {
 
   /** Checks the settings, and does not connect yet. */
   constructor(options: api.ClientOptions = {}) {
+    checkOptions(options, known.client);
     const cacheMs = wire.checkCount("cacheMs", options.cacheMs, 0);
     this.#session = new Session(options, process.env);
     this.#cache = cacheMs ? new Cache(cacheMs) : undefined;
@@ -55,6 +57,7 @@ export class Client implements Disposable {
 
   /** Reads a secret of this very namespace. */
   async get(namespace: string, key: string, options: api.GetOptions = {}): Promise<api.Found> {
+    checkOptions(options, known.get);
     const { version, consistency } = options;
     const at = options.at instanceof Date ? options.at.toISOString() : options.at;
     const call = namespaceCall("GET", namespace, secretRoute(key), { version, at, consistency });
@@ -67,6 +70,7 @@ export class Client implements Disposable {
     keys: readonly string[],
     options: api.CallOptions = {},
   ): Promise<api.Found[]> {
+    checkOptions(options, known.call);
     const operations = keys.map((key) => ({ op: "get", key: escapeKey(key) }));
     const call = withBody(namespaceCall("POST", namespace, "/batch"), { operations });
     const { results } = await this.#readValues(
@@ -121,6 +125,7 @@ export class Client implements Disposable {
     key: string,
     options: api.Condition & api.WriteOptions = {},
   ): Promise<void> {
+    checkOptions(options, known.delete);
     await this.#writeIf(namespaceCall("DELETE", namespace, secretRoute(key)), options);
   }
 
@@ -130,6 +135,14 @@ export class Client implements Disposable {
     writes: readonly api.BatchOperation[],
     options: api.WriteOptions = {},
   ): Promise<api.Written[]> {
+    checkOptions(options, known.write);
+    for (const write of writes) {
+      if (write.op === "delete") {
+        checkOptions(write, known.batchDelete);
+      } else {
+        checkOptions(write, known.batchPut);
+      }
+    }
     const operations = writes.map((write) => ({
       op: write.op,
       key: escapeKey(write.key),
@@ -149,6 +162,7 @@ export class Client implements Disposable {
     key: string,
     options: api.ReadOptions = {},
   ): Promise<api.Version[]> {
+    checkOptions(options, known.read);
     const { consistency } = options;
     const call = namespaceCall("GET", namespace, `${secretRoute(key)}/versions`, { consistency });
     const { versions } = await this.#fetch<{ versions: wire.WireVersion[] }>(call, options);
@@ -157,6 +171,7 @@ export class Client implements Disposable {
 
   /** Iterates over the secrets of a namespace, and asks for each page when it is needed. */
   async *list(namespace: string, options: api.ListOptions = {}): AsyncGenerator<api.Name, void> {
+    checkOptions(options, known.list);
     const query = listQuery(options);
     yield* this.#pages(namespace, options, (after) =>
       namespaceCall("GET", namespace, "/secrets", { ...query, after }),
@@ -168,6 +183,7 @@ export class Client implements Disposable {
     namespace: string,
     options: api.ListOptions = {},
   ): AsyncGenerator<api.Name, void> {
+    checkOptions(options, known.list);
     const query = { ...listQuery(options), below: escapeNamespace(namespace) };
     yield* this.#pages(namespace, options, (after) => ({
       ...newCall("GET", "/v1/cluster/secrets", { ...query, after }),
@@ -180,6 +196,7 @@ export class Client implements Disposable {
     namespace: string,
     options: api.EnvironmentOptions<Key> = {},
   ): Promise<Record<Key, Secret>> {
+    checkOptions(options, known.environment);
     const { keys, consistency } = options;
     if (keys?.length === 0) {
       throw new InvalidError("keys is empty: leave it out to read all secrets");
@@ -208,17 +225,19 @@ export class Client implements Disposable {
    * Like `dsvctl run`, it refuses variables that can make a program run other code.
    */
   async loadEnvironment(namespace: string, options: api.LoadOptions = {}): Promise<string[]> {
-    return load(this.#session, namespace, await this.environment(namespace, options), options);
+    checkOptions(options, known.load);
+    const { keys, inherits, consistency, signal } = options;
+    const secrets = await this.environment(namespace, { keys, inherits, consistency, signal });
+    return load(this.#session, namespace, secrets, options);
   }
 
   /**
    * Reports the keys that change. The first item comes at once: read your secrets after it, so
    * that you miss no change. The watch outlasts outages, and ends when the client is closed.
    */
-  watch(
-    namespace: string,
-    { prefix, signal }: api.WatchOptions = {},
-  ): AsyncGenerator<api.Changes, void> {
+  watch(namespace: string, options: api.WatchOptions = {}): AsyncGenerator<api.Changes, void> {
+    checkOptions(options, known.watch);
+    const { prefix, signal } = options;
     const poll: Poll<{ from: string; asOf: string }> = async (cursor, signal) => {
       const call = namespaceCall("GET", namespace, "/watch", {
         prefix: prefix && escapeKey(prefix),
@@ -244,6 +263,7 @@ export class Client implements Disposable {
     namespace: string,
     options: api.LayerOptions & api.CallOptions = {},
   ): AsyncGenerator<api.Changes, void> {
+    checkOptions(options, known.watchEnvironment);
     const poll: Poll<string> = async (cursor, signal) => {
       const call = namespaceCall("GET", namespace, "/environment-watch", {
         inherits: inheritsParameter(options),
@@ -263,10 +283,9 @@ export class Client implements Disposable {
    * Purges all secrets of a namespace for good, also deleted ones, and returns their number. It is
    * not atomic, so repeat it after any error.
    */
-  async eraseNamespace(
-    namespace: string,
-    { recursive, signal }: api.EraseOptions = {},
-  ): Promise<number> {
+  async eraseNamespace(namespace: string, options: api.EraseOptions = {}): Promise<number> {
+    checkOptions(options, known.erase);
+    const { recursive, signal } = options;
     const call = namespaceCall("POST", namespace, "/erase", { recursive });
     const traits = { isSlow: true, extraMs: eraseMs, hasSteps: true, needsNewNode: true };
     return wire.decode<{ purged: number }>(await this.#write({ ...call, ...traits }, { signal }))
@@ -275,6 +294,7 @@ export class Client implements Disposable {
 
   /** Returns a token that has this client's rights only in and below one namespace. */
   async childToken(namespace: string, options: api.ChildOptions = {}): Promise<Secret> {
+    checkOptions(options, known.child);
     if (options.verbs?.length === 0) {
       throw new InvalidError("verbs is empty: leave it out to keep all verbs");
     }
@@ -288,6 +308,7 @@ export class Client implements Disposable {
 
   /** Looks up the outcome of a write by the `operation` of its `UnknownOutcomeError`. */
   async operation(id: string, options: api.CallOptions = {}): Promise<api.Outcome> {
+    checkOptions(options, known.call);
     const call = newCall("GET", `/v1/operations/${encodeURIComponent(id)}`);
     const { state, code } = await this.#fetch<api.Outcome>(call, options);
     return { state, code };
@@ -339,6 +360,7 @@ export class Client implements Disposable {
   }
 
   async #writeValue(call: Call, value: api.Value, options: PutOptions): Promise<api.Written> {
+    checkOptions(options, known.put);
     const reply = await this.#writeIf(withBody(call, wire.encodeValue(value, options)), options);
     return wire.toWritten(wire.decode(reply));
   }

@@ -17,6 +17,9 @@ export interface ErrorFields {
   cause?: unknown;
 }
 
+/** A token or a JWT gets into an error if it was given in the place of a file name or the like. */
+const tokenText = /dsv\.(?:[0-9a-f]{16}|p)\.[\w.-]+|eyJ[\w-]+\.eyJ[\w.-]+/g;
+
 /** The base of all errors. It never holds a value or a token. */
 export abstract class DSVError extends Error {
   abstract readonly kind:
@@ -52,7 +55,8 @@ export abstract class DSVError extends Error {
   declare readonly gone?: string;
   declare readonly movedTo?: string;
 
-  constructor(detail: string, { cause, ...fields }: ErrorFields & { idempotencyKey?: string }) {
+  constructor(text: string, { cause, ...fields }: ErrorFields & { idempotencyKey?: string }) {
+    const detail = text.replace(tokenText, "[a token]");
     const faults = (fields.faults ?? []).map((fault) => `\n  ${fault.name ?? ""} ${fault.detail}`);
     super(detail + faults.join(""), cause === undefined ? {} : { cause });
     const given = Object.entries(fields).filter(([, value]) => value !== undefined);

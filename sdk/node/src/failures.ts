@@ -23,13 +23,21 @@ const byStatus: Record<number, new (detail: string, fields: errors.ErrorFields) 
 
 /** The refusals that the log keeps under an idempotency key, and which so cover earlier tries. */
 const finalKinds = new Set(["not_found", "conflict", "gone", "precondition", "unprocessable"]);
-const transientAtProxy = new Set([429, 500, 502, 503, 504]);
+const transientStatuses = new Set([429, 500, 502, 503, 504]);
 const failoverRetryMs = 300;
 
 interface Problem extends Pick<DSVError, "operation" | "index" | "faults" | "gone"> {
   detail?: string;
   request_id?: string;
   moved_to?: string;
+}
+
+/** Reports whether a read has failed only because no node could serve it for now. */
+export function isOutage(error: unknown): boolean {
+  return (
+    error instanceof UnavailableError ||
+    (error instanceof DSVError && transientStatuses.has(error.status ?? 0))
+  );
 }
 
 function parseProblem(body: string): Problem {
@@ -97,7 +105,7 @@ export class Failures {
     const isTooOld = error.code === "no_route";
     const isTransient = isFromNode
       ? hadNoEffect || error.kind === "unknown_outcome"
-      : transientAtProxy.has(result.status);
+      : transientStatuses.has(result.status);
     if (result.status >= 500 && !hadNoEffect && error.kind !== "disk_full") {
       this.#doubt(error);
     }

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { GoneError, TooManyError, UnavailableError } from "./errors.ts";
+import { GoneError } from "./errors.ts";
+import { isOutage } from "./failures.ts";
 import type { Changes } from "./types.ts";
 
 const outagePauseMs = 1000;
@@ -26,7 +27,7 @@ export async function* follow<Cursor>(
     } catch (error) {
       if (error instanceof GoneError && cursor !== undefined) {
         cursor = undefined;
-      } else if (hasBegun && (error instanceof UnavailableError || error instanceof TooManyError)) {
+      } else if (hasBegun && isOutage(error)) {
         await sleep(outagePauseMs, undefined, { signal }).catch(() => undefined);
       } else if (!closed.aborted) {
         throw error;

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { InvalidError, Secret } from "../src/index.ts";
+import * as mock from "./mock.ts";
 import { connect, found, hang, inTurn, json, node, problem, tokenOf, written } from "./mock.ts";
 
 test("values and tokens print as masks", async (t) => {
@@ -32,6 +33,14 @@ test("bad arguments are refused before anything is sent", async (t) => {
     () => client.childToken(""),
     () => client.childToken("a", { verbs: [] }),
     () => client.listTree("").next(),
+    () => client.put("a", "K", "v", { if_version: 3 } as never),
+    () => client.update("a", "K", "v", { ttl: 60 } as never),
+    () => client.delete("a", "K", 3 as never),
+    () => client.get("a", "K", 3 as never),
+    () => client.batch("a", [{ op: "put", key: "K", value: "v", version: 3 } as never]),
+    () => client.childToken("a", ["read"] as never),
+    () => client.eraseNamespace("a", { dryRun: true } as never),
+    async () => connect(t, [server], { token: tokenOf("a"), token_file: "job" } as never),
   ]) {
     await assert.rejects(call, InvalidError, String(call));
   }
@@ -96,4 +105,26 @@ test("nothing is loaded if the node does not check the names", async (t) => {
   const client = connect(t, [await node(t, json({ secrets }))]);
   await assert.rejects(client.loadEnvironment("a"), /too old/);
   assert.equal(process.env.UNCHECKED, undefined);
+});
+
+test("a watch outlasts an outage that a proxy reports", async (t) => {
+  const first = json({ changes: [], cursor: "c" });
+  const changed = json({ changes: [{ key: "K", version: 2 }], cursor: "d" });
+  const recovers = performance.now() + 1500; // The outage is longer than a call.
+  const proxy: mock.Handler = (...request) =>
+    (performance.now() < recovers ? mock.fromProxy(502) : changed)(...request);
+  const server = await node(t, inTurn(first, proxy));
+  const client = connect(t, [server], { token: tokenOf("a"), timeoutMs: 1000 });
+  const watch = client.watchEnvironment("a");
+  await watch.next();
+  assert.equal((await watch.next()).value?.changes[0]?.key, "K");
+});
+
+test("a token in the place of a file is not in the error", (t) => {
+  for (const start of ["dsv.0123456789abcdef.", "dsv.p.", "eyJh.eyJi."]) {
+    assert.throws(
+      () => connect(t, [{ address: "n1" }], { tokenFile: `${start}hidden` }),
+      (error) => error instanceof InvalidError && !inspect(error).includes("hidden"),
+    );
+  }
 });

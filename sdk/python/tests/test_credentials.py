@@ -102,3 +102,11 @@ def test_a_github_job_logs_in(nodes, variables):
     _, asked, logged_in, _ = nodes.requests
     assert dict(asked.url.params) == {"job": "1", "audience": "dsv-0123456789ab"}
     assert json.loads(logged_in.content) == {"issuer": "github", "binding": "deploy", "jwt": jwt()}
+
+
+@pytest.mark.parametrize("option", ["token_file", "ca_file"])
+@pytest.mark.parametrize("start", ["dsv.0123456789abcdef.", "dsv.p.", "eyJh.eyJi."])
+def test_a_token_in_the_place_of_a_file_is_not_in_the_error(nodes, option, start):
+    with pytest.raises(dsv.InvalidError, match=r"\[a token\] cannot be read") as raised:
+        nodes.client(**{option: start + "hidden"})
+    assert "hidden" not in repr(raised.value)

@@ -96,3 +96,9 @@ def test_only_a_node_can_say_that_a_secret_is_missing(nodes, response):
 def test_a_node_that_lacks_the_route_is_no_empty_namespace(nodes, call):
     with pytest.raises(dsv.InternalError, match="too old"):
         getattr(nodes.client(answer(404, "not_found")), call)("shop")
+
+
+def test_a_node_that_lacks_the_route_is_passed_over(nodes):
+    client = nodes.client(answer(404, "not_found"), answer(secrets=[secret()]))
+    assert list(client.environment("shop")) == ["K"]
+    assert nodes.hosts == ["n1", "n2"]

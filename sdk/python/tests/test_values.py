@@ -76,3 +76,9 @@ def test_a_watch_outlasts_an_outage_but_not_a_refusal(nodes):
     assert [next(watch).reset, next(watch).reset] == [True, False]
     with pytest.raises(dsv.DeniedError):
         next(watch)
+
+
+def test_an_empty_name_lists_no_tree(nodes):
+    with pytest.raises(dsv.InvalidError):
+        next(nodes.client(answer(names=[])).list_tree(""))
+    assert not nodes.requests

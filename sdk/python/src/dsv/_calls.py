@@ -228,14 +228,16 @@ def list_names(
 
 def list_tree(
     self: Calls,
-    below: str = "",
+    below: str,
     *,
     prefix: str = "",
     labels: Mapping[str, str] | None = None,
     deleted: bool = False,
     page_size: int | None = None,
 ) -> Items[Name]:
-    """Like `list`, for a namespace and all below it. Without one, it lists all that it may."""
+    """Like `list`, for a namespace and all below it."""
+    if not below:  # A name that is missing must not list the secrets of all tenants.
+        raise InvalidError("the namespace must not be empty")
     query = {"below": spell(below), **_filters(prefix, labels, deleted, page_size)}
     return _pages(self, Request("GET", "/v1/cluster/secrets", query, has_new_route=True), below)
 

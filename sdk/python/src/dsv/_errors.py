@@ -1,6 +1,10 @@
 """The kinds of errors, which are those of the API."""
 
+import re
 from typing import ClassVar
+
+# A token or a JWT gets into an error if it was given in the place of a file name or the like.
+_TOKEN = re.compile(r"dsv\.(?:[0-9a-f]{16}|p)\.[\w.-]+|eyJ[\w-]+\.eyJ[\w.-]+")
 
 
 class DSVError(Exception):
@@ -22,6 +26,7 @@ class DSVError(Exception):
     """The seconds that the node has asked the client to wait."""
 
     def __init__(self, detail: str, code: str | None = None) -> None:
+        detail = _TOKEN.sub("[a token]", detail)
         super().__init__(detail)
         self.detail = detail
         self.code = code or self.kind

@@ -113,6 +113,9 @@ def _try(
         return response
     else:
         error = node_error(request, response)
+        if error.code == "no_route" and request.has_new_route:
+            error.status = response.status_code
+            return _Failure(error, try_next_node=True, try_again=False)  # The next may be newer.
         is_write = request.idempotency_key is not None
         in_doubt = is_write and isinstance(error, UnknownOutcomeError)
         retry = in_doubt or isinstance(error, UnavailableError | TooManyError)

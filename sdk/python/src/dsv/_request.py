@@ -96,6 +96,7 @@ def node_error(request: Request, response: httpx2.Response) -> DSVError:
     kind = BY_STATUS.get(response.status_code, InternalError)
     if code == "not_found" and request.has_new_route:
         kind = InternalError
+        code = "no_route"
         detail = "the node is too old for this call: upgrade the cluster"
     elif code in _ABOUT_ROUTE or (kind is NotFoundError and code not in _MISSING_SECRET):
         kind = InternalError
