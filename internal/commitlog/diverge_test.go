@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/tests/kit/faults"
 	"github.com/dsvault/dsv/tests/kit/long"
+	"github.com/dsvault/dsv/tests/kit/memnet"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -162,7 +163,9 @@ func TestDivergedCreateTime(t *testing.T) {
 func TestDivergedTail(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	w := embedded(t, commitlog.BrokerConfig{DataDir: dir})
+	network := memnet.New() // A real port could be taken while the broker restarts.
+	w := embedded(t, commitlog.BrokerConfig{DataDir: dir, NetListen: network.Listen})
+	w.cfg.Dial = network.DialFrom("n")
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +177,7 @@ func TestDivergedTail(t *testing.T) {
 	addr := w.broker.Addrs()[0]
 	_ = w.broker.Close()
 	copyDir(t, dir, dir+"-old")
-	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr})
+	b, err := faults.StartBroker(commitlog.BrokerConfig{DataDir: dir, Listen: addr, NetListen: network.Listen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +185,7 @@ func TestDivergedTail(t *testing.T) {
 	a.append(0, "1")
 	a.waitCount(0, 2)
 	_ = b.Close()
-	if b, err = faults.StartBroker(commitlog.BrokerConfig{DataDir: dir + "-old", Listen: addr}); err != nil {
+	if b, err = faults.StartBroker(commitlog.BrokerConfig{DataDir: dir + "-old", Listen: addr, NetListen: network.Listen}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = b.Close() })
