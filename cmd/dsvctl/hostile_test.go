@@ -37,7 +37,7 @@ func TestExportStaysInItsFolder(t *testing.T) {
 // A shell evaluates a word that it has completed, and scripts loop over lists. A node must not get a command in there.
 func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
 	for name, honest := range map[string]bool{"a/b": true, "a/$(id)": false} {
-		getenv := nodeThatAnswers(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
+		getenv := nodeThatAnswers(t, `{"namespaces":["`+name+`"],"names":[{"namespace":"a","key":"`+name[2:]+`"}]}`)
 		for _, line := range []string{"__complete secret list -n a", "__complete token create --prefix a", "__complete secret get a/", "__complete secret get a:", "ns list", "secret list -r -n a"} {
 			printed := new(strings.Builder)
 			root := newRoot(&cmdutil.App{Stdout: printed, Stderr: io.Discard, Getenv: getenv})

@@ -258,7 +258,8 @@ func TestRoutesThatAskForNoRight(t *testing.T) {
 		api.Public: " /livez /livez /readyz /readyz /v1/openapi.json",
 		api.Authenticated: " /v1/operations/{id} /v1/access/explain /v1/whoami" +
 			" /v1/token/children /v1/token/children/lookup /v1/token/children/revoke /v1/token/revoke" +
-			" /v1/audit/events /v1/audit/reads /v1/audit/readers /v1/audit/records /v1/audit/chains /v1/ns /v1/ns/watch /v1/ns/{ns}/env" +
+			" /v1/audit/events /v1/audit/reads /v1/audit/readers /v1/audit/records /v1/audit/chains /v1/ns /v1/ns/watch" +
+			" /v1/cluster/secrets /v1/ns/{ns}/env" +
 			" /v1/ns/{ns}/inherits /v1/ns/{ns}/effect /v1/cluster/environments /v1/cluster/mounts /v1/ns/{ns}/mount",
 	} {
 		if got[guard] != want {

@@ -104,7 +104,7 @@ func TestASecondProtocolPassesTheSamePipeline(t *testing.T) {
 	wantPlain(t, apitest.Call(t, n, "POST", url, "", "too long a value", own), 413, "error: too_large")
 	wantPlain(t, apitest.Call(t, n, "PUT", url, "", "", own), 405, "error: method_not_allowed")
 	apitest.MustProblem(t, apitest.Call(t, n, "PATCH", native, token, ""), 405, dsv.CodeMethodNotAllowed)
-	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/a/b", token, ""), 404, dsv.CodeNotFound)
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/a/b", token, ""), 400, dsv.CodeNoRoute)
 
 	const series = `dsv_http_request_duration_seconds_count{code="204",method="POST",route="/v1/{mount}/plain/*"} 1`
 	if r := apitest.Call(t, n, "GET", "/metrics", token, ""); !strings.Contains(r.Text, series) {
