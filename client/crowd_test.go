@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"maps"
@@ -16,7 +17,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/kit/memnet"
 )
 
 // busyCluster is five nodes with real TLS, which take equally long for a handshake and for a response.
@@ -26,17 +26,32 @@ type busyCluster struct {
 	connections, abandoned, calls atomic.Int32
 }
 
+// pipeListener accepts connections in memory. The kit's network would bring a module that this package must not need.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if conn, ok := <-l; ok {
+		return conn, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error {
+	close(l)
+	return nil
+}
+
+func (pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
 func (b *busyCluster) start(t *testing.T, certificates []tls.Certificate) *Client {
-	network := memnet.New()
+	network := map[string]pipeListener{}
 	var endpoints []string
 	for i := range 5 {
 		endpoints = append(endpoints, fmt.Sprintf("n%d:8400", i))
-		listener, err := network.Listen("tcp", endpoints[i])
-		if err != nil {
-			t.Fatal(err)
-		}
+		listener := make(pipeListener, 8)
+		network[endpoints[i]] = listener
 		server := &http.Server{Handler: b, ConnState: b.count}
-		config := &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		config := &tls.Config{SessionTicketsDisabled: true, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			time.Sleep(b.handshake)
 			return &certificates[0], nil
 		}}
@@ -53,7 +68,11 @@ func (b *busyCluster) start(t *testing.T, certificates []tls.Certificate) *Clien
 	t.Cleanup(c.Close)
 	transport := c.ca.transport()
 	transport.Proxy = nil
-	transport.DialContext = network.DialFrom("client")
+	transport.DialContext = func(_ context.Context, _, addr string) (net.Conn, error) {
+		ours, theirs := net.Pipe()
+		network[addr] <- theirs
+		return ours, nil
+	}
 	transport.TLSClientConfig.InsecureSkipVerify = true
 	return c
 }

@@ -1,6 +1,7 @@
 package secretfile
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"maps"
@@ -23,6 +24,9 @@ const (
 	KubernetesLabelPrefix      = "dsv.kubernetes-label."
 	KubernetesAnnotationPrefix = "dsv.kubernetes-annotation."
 )
+
+// KubernetesEmpty stands for an empty label or annotation, since a write takes an empty label for its removal.
+const KubernetesEmpty = `""`
 
 // WithoutManifest returns labels that no longer say which Kubernetes Secret a value belongs to. Its type stays.
 func WithoutManifest(labels dsv.Labels) dsv.Labels {
@@ -90,12 +94,13 @@ func (w *walker) keepEntries(kept map[string]string, prefix string, object *yaml
 			return value != "" && (strings.Contains(text, value) || strings.Contains(text, encoded))
 		}
 		_, err := dsv.LabelsOf(map[string]string{prefix + m.name: text})
-		fits := err == nil && m.value.Kind == yaml.ScalarNode && len(kept) < dsv.MaxLabels/2 // The rest is the user's.
+		isText := m.value.Kind == yaml.ScalarNode && text != KubernetesEmpty
+		fits := err == nil && isText && len(kept) < dsv.MaxLabels/2 // The rest is the user's.
 		if !fits || slices.ContainsFunc(values, isRepeated) {
 			w.Notes = append(w.Notes, fmt.Sprintf("line %d: a label or annotation is left out, "+
 				"since it does not fit into a label of DSV or repeats a secret value", m.line))
 			continue
 		}
-		kept[prefix+m.name] = text
+		kept[prefix+m.name] = cmp.Or(text, KubernetesEmpty)
 	}
 }

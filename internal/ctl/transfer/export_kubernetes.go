@@ -87,6 +87,8 @@ func (found labelValues) below(prefix string, note output.NoteFunc) map[string]s
 		switch name, ok := strings.CutPrefix(label, prefix); {
 		case ok && len(found[label]) > 1:
 			note("note: the secrets differ in their label %s, so the Secret does not get it", label)
+		case ok && found[label][0] == secretfile.KubernetesEmpty:
+			entries[name] = ""
 		case ok:
 			entries[name] = found[label][0]
 		}

@@ -19,6 +19,8 @@ type Access struct {
 	Verbs auth.Verb
 	Path  dsv.Path    // has a key only with ScopeSecret; is zero from ScopeTree on
 	Tree  auth.Prefix // only with ScopeTree and ScopeWholeTree
+
+	asksForLayers bool // dsvctl asks that before any search, about whatever was typed
 }
 
 // Scope says what an Access is about, and how its verbs count.
@@ -116,7 +118,9 @@ func (s *Session) accessToLayers(ns dsv.Namespace) Access {
 	if !s.Protected.Covers(ns.String()) {
 		accesses = append(accesses, OnCluster())
 	}
-	return accesses[max(slices.IndexFunc(accesses, s.Can), 0)]
+	access := accesses[max(slices.IndexFunc(accesses, s.Can), 0)]
+	access.asksForLayers = true
+	return access
 }
 
 func (s *Session) mayKnowLayers(ns dsv.Namespace) bool { return s.Can(s.accessToLayers(ns)) }

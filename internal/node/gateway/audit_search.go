@@ -18,7 +18,8 @@ import (
 // isSearch reports whether the target of an access only filters a result, and so may be any text that was searched for.
 func (a Access) isSearch() bool {
 	listsHistory := a.Verbs == auth.History && a.Scope != ScopeSecret
-	return listsHistory || a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
+	listsLayers := a.asksForLayers || a.Verbs == auth.List|auth.Read && a.Scope == ScopeNamespaceAny
+	return listsHistory || listsLayers || a.Verbs == auth.Audit || a.Verbs == auth.List || a.Verbs == auth.Watch
 }
 
 // knownPrefix returns path if a secret has or had that name, and otherwise the nearest namespace that has a secret in

@@ -96,8 +96,9 @@ func testReservedNames(t *testing.T, u user) {
 	}
 	u.want(t, "GET cluster/data/k", 200, `{"a":1}`)
 	u.want(t, "GET sys/data/k", 405, "unsupported")
-	for _, path := range []string{"ns/a/data/k", "ns/data/secrets/k", "unknown"} {
-		u.with("").want(t, "GET "+path, 404, `"code":"not_found"`, bearer...)
+	u.with("").want(t, "GET ns/data/secrets/k", 404, `"code":"not_found"`, bearer...)
+	for _, path := range []string{"ns/a/data/k", "unknown"} {
+		u.with("").want(t, "GET "+path, 400, `"code":"no_route"`, bearer...)
 	}
 }
 
