@@ -19,11 +19,29 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// busyCluster is five nodes with real TLS, which take equally long for a handshake and for a response.
+// busyCluster is five nodes with real TLS, which take equally long for a knock, for a handshake and for a response.
 type busyCluster struct {
-	handshake, response time.Duration
+	knock, handshake, response time.Duration
+	frozen                     int // so many of the first nodes accept connections, and do nothing else
 
-	connections, abandoned, calls atomic.Int32
+	connections, abandoned, calls atomic.Int32 // without the knocks
+}
+
+// lazyConn reaches its node only with its first bytes, and plays the node's part in a knock.
+type lazyConn struct {
+	net.Conn
+	connect, noticeKnock func()
+	once                 sync.Once
+}
+
+func (c *lazyConn) Write(b []byte) (int, error) {
+	c.once.Do(c.connect)
+	return c.Conn.Write(b)
+}
+
+func (c *lazyConn) CloseWrite() error {
+	c.noticeKnock()
+	return nil
 }
 
 // pipeListener accepts connections in memory. The kit's network would bring a module that this package must not need.
@@ -70,8 +88,14 @@ func (b *busyCluster) start(t *testing.T, certificates []tls.Certificate) *Clien
 	transport.Proxy = nil
 	transport.DialContext = func(_ context.Context, _, addr string) (net.Conn, error) {
 		ours, theirs := net.Pipe()
-		network[addr] <- theirs
-		return ours, nil
+		if slices.Index(endpoints, addr) < b.frozen {
+			return &lazyConn{Conn: ours, connect: func() {}, noticeKnock: func() {}}, nil
+		}
+		return &lazyConn{
+			Conn:        ours,
+			connect:     func() { network[addr] <- theirs },
+			noticeKnock: func() { time.AfterFunc(b.knock, func() { _ = theirs.Close() }) },
+		}, nil
 	}
 	transport.TLSClientConfig.InsecureSkipVerify = true
 	return c
@@ -99,18 +123,19 @@ func TestABusyClusterGetsEachCallOnceOnFewConnections(t *testing.T) {
 	sample := httptest.NewTLSServer(nil)
 	sample.Close()
 	for _, tt := range []struct {
-		handshake, response time.Duration
-		connections         int32
+		knock, handshake, response time.Duration
+		connections                int32
 	}{
-		{ms, ms, 1},
-		{time.Second, time.Second, 2},
-		{3 * time.Second, 3 * time.Second, 3},
-		{5 * time.Second, 5 * time.Second, 3},
-		{10 * time.Second, time.Second, 4},
-		{10 * ms, 2 * time.Second, 3},
+		{ms, ms, ms, 1},
+		{200 * ms, time.Second, time.Second, 1},
+		{500 * ms, 3 * time.Second, 3 * time.Second, 1},
+		{3 * time.Second, 5 * time.Second, 5 * time.Second, 1},
+		{2500 * ms, 10 * time.Second, time.Second, 2},
+		{ms, time.Second, time.Second, 2},
+		{ms, 10 * ms, 2 * time.Second, 3},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cluster := &busyCluster{handshake: tt.handshake, response: tt.response}
+			cluster := &busyCluster{knock: tt.knock, handshake: tt.handshake, response: tt.response}
 			c := cluster.start(t, sample.TLS.Certificates)
 			const calls = 6
 			for range calls {
@@ -121,6 +146,28 @@ func TestABusyClusterGetsEachCallOnceOnFewConnections(t *testing.T) {
 			if cluster.calls.Load() != calls || cluster.connections.Load() != tt.connections || cluster.abandoned.Load() > 0 {
 				t.Errorf("%+v: %d calls on %d connections, of which %d were closed",
 					tt, cluster.calls.Load(), cluster.connections.Load(), cluster.abandoned.Load())
+			}
+		})
+	}
+}
+
+func TestAKnockDelaysLittleWhereNodesAreFrozen(t *testing.T) {
+	sample := httptest.NewTLSServer(nil)
+	sample.Close()
+	for _, tt := range []struct {
+		frozen      int
+		knock, took time.Duration
+	}{
+		{1, ms, 160 * ms},
+		{2, ms, 2160 * ms},
+		{1, time.Second, DefaultAttemptTimeout + 3*ms},
+		{1, 30 * time.Second, DefaultAttemptTimeout + 3*ms},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := &busyCluster{frozen: tt.frozen, knock: tt.knock, handshake: ms, response: ms}
+			took, err := timedCall(t, cluster.start(t, sample.TLS.Certificates), "get")
+			if err != nil || took != tt.took {
+				t.Errorf("%+v: %v after %v", tt, err, took)
 			}
 		})
 	}

@@ -21,11 +21,12 @@ const (
 	initialSuspectDelay = 150 * time.Millisecond
 	// recheckInterval is the least time between two comparisons for one try.
 	recheckInterval = 500 * time.Millisecond
-	// probePatience is long, and doubles with each node that outlasts it, because each further node that is probed
-	// costs a busy cluster a handshake.
+	// probePatience is the least wait for one node's reaction to a knock or a probe, before the next node is asked.
 	probePatience = 2 * time.Second
 	// A node counts as slower if it stays silent this many times as long as another took to answer a probe.
 	silenceFactor = 3
+	// A handshake may take this many times as long as a knock at another node, before that node is probed.
+	knockFactor = 10
 )
 
 // detector is the failure detector that decides when a call is hedged, that is, also sent to a second node. Time alone
@@ -38,7 +39,6 @@ type detector struct {
 	mu         sync.Mutex
 	avgLatency time.Duration        // a moving average over handshakes, probes and calls; 0 before the first
 	probes     map[readiness]*probe // those that are running
-	lastProbed time.Time            // when a probe last ended
 }
 
 // readiness is the question whether a node can serve reads, or writes.
@@ -90,32 +90,57 @@ func (d *detector) watch(ctx context.Context, q *call, f *runningTry, others []r
 			d.probe(readiness{f.index, !q.read})
 			sleep.For(ctx, d.suspectDelay()/2)
 		}
-		if index, ok := d.findFaster(ctx, others, silent); ok {
+		if index, ok := d.findFaster(ctx, f, others, silent); ok {
 			return index, true
 		}
 	}
 }
 
-// findFaster probes the nodes in turn, and returns the first that is ready, unless the suspected node ends its silence.
-func (d *detector) findFaster(ctx context.Context, nodes []readiness, silent func() bool) (uint32, bool) {
-	patience := probePatience
+// findFaster probes the nodes in turn, and returns the first that is ready, unless the node of f ends its silence. Once
+// the connection of f is overdue, any node will do whose probe has ended, since some calls need no ready node.
+func (d *detector) findFaster(ctx context.Context, f *runningTry, nodes []readiness, silent func() bool) (uint32, bool) {
+	connecting := ctx
+	if !f.isSent() {
+		var cancel context.CancelFunc
+		connecting, cancel = context.WithDeadline(ctx, f.began.Add(d.c.cfg.AttemptTimeout))
+		defer cancel()
+	}
 	for _, node := range nodes {
+		if silent() && !f.isSent() && !d.awaitHandshake(connecting, f, node.index) {
+			continue
+		}
 		if !silent() {
 			break
 		}
 		p := d.probe(node)
+		patience := max(probePatience, p.began.Sub(f.began))
 		select {
 		case <-p.done:
 			if p.ready {
-				sleep.For(ctx, silenceFactor*time.Since(p.began))
+				sleep.For(connecting, silenceFactor*time.Since(p.began))
+			}
+			if p.ready || connecting.Err() != nil {
 				return node.index, silent()
 			}
 		case <-time.After(patience - time.Since(p.began)):
-			patience *= 2
 		case <-ctx.Done():
 		}
 	}
 	return 0, false
+}
+
+// awaitHandshake gives the handshake of f as much time as a knock at another node shows to be normal now, or until ctx
+// ends. A probe would cost a second handshake, and so double the work of a crowd. It returns false if the other node
+// is silent too, and ctx has time left to knock at the next.
+func (d *detector) awaitHandshake(ctx context.Context, f *runningTry, other uint32) bool {
+	knocking, cancel := context.WithTimeout(ctx, probePatience)
+	defer cancel()
+	took := d.c.knock(knocking, d.c.endpoints[other])
+	if knocking.Err() != nil {
+		return ctx.Err() != nil
+	}
+	sleep.For(ctx, knockFactor*took-time.Since(f.began))
+	return true
 }
 
 // probe returns the running probe of a node, and starts one if there is none.
@@ -138,16 +163,8 @@ func (d *detector) probe(node readiness) *probe {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(d.probes, node)
-		d.lastProbed = time.Now()
 	}()
 	return p
-}
-
-// allAreSlow reports whether other nodes are being probed, and none has answered or failed since a time.
-func (d *detector) allAreSlow(since time.Time) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.probes) > 0 && d.lastProbed.Before(since)
 }
 
 func (d *detector) isReady(ctx context.Context, node readiness) bool {
@@ -157,7 +174,7 @@ func (d *detector) isReady(ctx context.Context, node readiness) bool {
 	}
 	q := newReadCall("probe", http.MethodGet, "", route)
 	q.header.Set("User-Agent", d.c.userAgent())
-	q.keepsConnecting = func() bool { return true }
+	q.keepsConnecting = true
 	_, err := d.c.try(ctx, d.c.endpoints[node.index], q)
 	return err == nil
 }

@@ -123,6 +123,7 @@ func TestWhichCallsLeaveASilentNode(t *testing.T) {
 		"write":                {"put", Config{}, []timedNode{paused, working}, 2, 84 * ms},
 		"no handshake":         {"env", Config{}, []timedNode{unconnected, working}, 1, 59 * ms},
 		"two hang":             {"get", Config{}, []timedNode{unconnected, unconnected, working}, 1, 2059 * ms},
+		"no handshake, sealed": {"get", Config{}, []timedNode{unconnected, {unready: true}}, 1, 6050 * ms},
 		"the other is sealed":  {"get", Config{}, []timedNode{late, {unready: true}}, 1, time.Second},
 		"long call":            {"get", Config{}, []timedNode{{probe: ms, call: 3 * time.Second}, working}, 1, 3 * time.Second},
 		"busy cluster":         {"get", Config{}, []timedNode{busy, busy, busy}, 1, 3300 * ms},

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -48,9 +47,9 @@ type call struct {
 	// not show the outcome of an earlier one.
 	refusalsNotStored bool
 
-	// keepsConnecting is asked when the time of a try ends before it has a connection. It may be nil. Where all nodes
-	// are equally slow, a new handshake would only queue behind this one.
-	keepsConnecting func() bool
+	// keepsConnecting means that a try waits for its connection beyond its time, because the detector decides when to
+	// leave the node. In a busy cluster, a new handshake would only queue behind this one.
+	keepsConnecting bool
 
 	extraTime time.Duration // is added to both timeouts
 	valueNS   dsv.Namespace // the namespace of the values in the body; zero if it cannot have any
@@ -113,18 +112,17 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*response, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := c.cfg.AttemptTimeout + q.extraTime
-	var isConnected atomic.Bool
-	timeout := time.AfterFunc(limit, func() {
-		if isConnected.Load() || q.keepsConnecting == nil || !q.keepsConnecting() {
-			cancel(context.DeadlineExceeded)
-		}
-	})
+	timeout := time.AfterFunc(limit, func() { cancel(context.DeadlineExceeded) })
 	defer timeout.Stop()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) {
+			if q.keepsConnecting {
+				timeout.Reset(limit + connectTimeout)
+			}
+		},
 		GotConn: func(httptrace.GotConnInfo) {
 			timeout.Reset(limit)
-			isConnected.Store(true)
 			q.resent, sent = q.resent || sent, true
 		},
 	})

@@ -68,6 +68,7 @@ type hedge struct {
 // runningTry is a try that has started.
 type runningTry struct {
 	index  uint32
+	began  time.Time
 	state  atomic.Int32
 	cancel context.CancelFunc
 }
@@ -157,13 +158,12 @@ func (h *hedge) start(ctx context.Context, index uint32) {
 	isThis := func(other uint32) bool { return other == index }
 	h.untried = slices.DeleteFunc(h.untried, isThis)
 	h.lackedLog = slices.DeleteFunc(h.lackedLog, isThis)
-	f := &runningTry{index: index}
+	f := &runningTry{index: index, began: time.Now()}
 	h.running = append(h.running, f)
 	ctx, f.cancel = context.WithCancel(httptrace.WithClientTrace(ctx, h.trace(f)))
 	q := *h.q
 	q.header = q.header.Clone()
-	began := time.Now()
-	q.keepsConnecting = func() bool { return h.c.detector.allAreSlow(began) }
+	q.keepsConnecting = len(h.untried) > 0
 	h.tasks.Go(func() {
 		result := h.c.tryAt(ctx, q, index)
 		if f.state.Load() == tryWithdrawn {
@@ -178,7 +178,6 @@ func (h *hedge) start(ctx context.Context, index uint32) {
 
 // trace returns hooks that note the progress of a try, and report it to the detector.
 func (h *hedge) trace(f *runningTry) *httptrace.ClientTrace {
-	began := time.Now()
 	signsOfLife := &h.c.detector.signsOfLife[f.index]
 	return &httptrace.ClientTrace{
 		GetConn: func(string) { f.state.CompareAndSwap(tryUntraced, tryConnecting) },
@@ -188,7 +187,7 @@ func (h *hedge) trace(f *runningTry) *httptrace.ClientTrace {
 				_ = got.Conn.Close() // The try was withdrawn this instant, and the request is not written yet.
 			}
 			if !got.Reused {
-				h.c.detector.observeLatency(time.Since(began))
+				h.c.detector.observeLatency(time.Since(f.began))
 				signsOfLife.Add(1)
 			}
 		},

@@ -99,6 +99,9 @@ class Round {
     const attempt: Try = new Try(endpoint, this.#call, this.#limits.deadline, (result) =>
       this.#receive(attempt, result),
     );
+    if (this.#untried.length > 0) {
+      attempt.keepConnecting();
+    }
     this.#running.add(attempt);
     this.#newest = attempt;
     this.#watch(attempt, this.#cluster.detector.delayMs);

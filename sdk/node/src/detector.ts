@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { newCall } from "./call.ts";
-import { type Endpoint, isSuccess, Try } from "./endpoint.ts";
+import { type Endpoint, isSuccess, Try, tryMs } from "./endpoint.ts";
 
 // docs/reference/api-clients.md states these figures for the clients of all languages.
 const minDelayMs = 50;
 const initialDelayMs = 150;
 const probePatienceMs = 2000;
 const silenceFactor = 3;
+const knockFactor = 10;
 
 interface Probe {
   attempt: Try;
@@ -16,6 +17,21 @@ interface Probe {
 /** A pause that only serves a running try, and so must not keep the process alive by itself. */
 function pause(ms: number): Promise<undefined> {
   return sleep(Math.max(ms, 0), undefined, { ref: false });
+}
+
+/**
+ * Gives a handshake as much time as a knock at another node shows to be normal now, at most until
+ * it is overdue. A probe would cost a second handshake, and so double the work of a crowd. Returns
+ * false if the other node is silent too, and there is time left to knock at the next.
+ */
+async function awaitHandshake(suspect: Try, other: Endpoint, overdueAt: number): Promise<boolean> {
+  const left = overdueAt - performance.now();
+  const took = left > 0 ? await other.knock(Math.min(left, probePatienceMs)) : undefined;
+  if (took === undefined) {
+    return left <= probePatienceMs;
+  }
+  await pause(Math.min(suspect.began + knockFactor * took, overdueAt) - performance.now());
+  return true;
 }
 
 /**
@@ -36,7 +52,10 @@ export class Detector {
     return this.#averageMs ? Math.max(minDelayMs, Math.ceil(2 * this.#averageMs)) : initialDelayMs;
   }
 
-  /** Returns the first of the others that is ready, unless the suspect ends its silence. */
+  /**
+   * Returns the first of the others that is ready, unless the suspect ends its silence. Once its
+   * connection is overdue, any node will do whose probe has ended.
+   */
   async findFaster(
     suspect: Try,
     others: readonly Endpoint[],
@@ -47,20 +66,24 @@ export class Detector {
       this.#probe(suspect.endpoint, need);
       await pause(this.delayMs / 2);
     }
-    let patience = probePatienceMs;
+    const overdueAt = suspect.isSent ? Infinity : suspect.began + tryMs;
+    const left = () => overdueAt - performance.now();
     for (const other of others) {
+      if (isSilent() && !suspect.isSent && !(await awaitHandshake(suspect, other, overdueAt))) {
+        continue;
+      }
       if (!isSilent()) {
         break;
       }
       const { attempt, isReady } = this.#probe(other, need);
       const age = () => performance.now() - attempt.began;
+      const patience = Math.max(probePatienceMs, attempt.began - suspect.began);
       const answer = await Promise.race([isReady, pause(patience - age())]);
       if (answer) {
-        await pause(silenceFactor * age());
-        return isSilent() ? other : undefined;
+        await pause(Math.min(silenceFactor * age(), left()));
       }
-      if (answer === undefined) {
-        patience *= 2;
+      if (answer || (answer === false && left() <= 0)) {
+        return isSilent() ? other : undefined;
       }
     }
     return undefined;
@@ -79,6 +102,7 @@ export class Detector {
         }
         resolve(isSuccess(result));
       });
+      attempt.keepConnecting();
       attempt.unref();
       return { attempt, isReady: promise };
     });

@@ -1,5 +1,6 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { request } from "node:https";
+import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import type { Call } from "./call.ts";
@@ -7,7 +8,9 @@ import { InvalidError } from "./errors.ts";
 import type { Trust } from "./trust.ts";
 
 /** A try waits this long for its connection, and as long again for the response. */
-const tryMs = 6000;
+export const tryMs = 6000;
+/** It waits this long for its connection if the detector decides when to leave the node. */
+const connectMs = 15_000;
 const maxResponseSize = 64 << 20;
 
 export interface Reply {
@@ -52,6 +55,21 @@ export class Endpoint {
     this.port = Number(url.port || 443);
     this.trust = trust;
   }
+
+  /**
+   * Measures how long the node takes to close a connection whose other side is closed, which costs
+   * it next to nothing. Gives undefined if that takes longer than the limit.
+   */
+  knock(limitMs: number): Promise<number | undefined> {
+    const { promise, resolve } = Promise.withResolvers<number | undefined>();
+    const began = performance.now();
+    const signal = AbortSignal.timeout(Math.ceil(limitMs));
+    const socket = connect({ host: this.host, port: this.port, signal }).unref();
+    socket.on("error", () => resolve(signal.aborted ? undefined : 0));
+    socket.on("close", () => resolve(performance.now() - began));
+    socket.resume().end();
+    return promise;
+  }
 }
 
 /** Sends a call to one node, and reports the result once. It follows no redirect. */
@@ -64,6 +82,7 @@ export class Try {
   readonly #request: ClientRequest;
   readonly #deadline: number;
   readonly #responseMs: number;
+  #connectMs = tryMs;
   #timer: NodeJS.Timeout | undefined;
   #report: ((result: Reply | Lost) => void) | undefined;
 
@@ -90,6 +109,12 @@ export class Try {
     this.#request.end(call.body);
   }
 
+  /** Waits longer for the connection. In a busy cluster, a new one would only queue behind it. */
+  keepConnecting(): void {
+    this.#connectMs = connectMs;
+    this.#startTimer();
+  }
+
   /** Lets the process end while the try is running. */
   unref(): void {
     this.#request.on("socket", (socket) => socket.unref());
@@ -103,7 +128,7 @@ export class Try {
 
   #startTimer(): void {
     clearTimeout(this.#timer);
-    const limit = this.isSent ? this.#responseMs : tryMs;
+    const limit = this.isSent ? this.#responseMs : this.#connectMs;
     const left = Math.max(1, Math.min(limit, Math.ceil(this.#deadline - performance.now())));
     this.#timer = setTimeout(() => this.cancel(new Error("it took too long")), left);
     this.#timer.unref(); // The socket decides whether the process stays alive.

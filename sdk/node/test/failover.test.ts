@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createConnection, createServer } from "node:net";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type DSVError, UnknownOutcomeError } from "../src/index.ts";
@@ -38,6 +39,23 @@ test("a read leaves a node that never completes a handshake", async (t) => {
   const frozen = { address: await mock.listen(t, createServer()) };
   const client = connect(t, [frozen, await node(t, found())], { token, timeoutMs: 5000 });
   assert.equal((await client.get("a", "K")).version, 1);
+});
+
+test("a slow handshake gets no second one while another node is slow to notice a knock", async (t) => {
+  const target = new URL(`https://${(await node(t, found())).address}`);
+  const slow = createServer((socket) => {
+    setTimeout(() => {
+      pipeline(socket, createConnection(Number(target.port), target.hostname), socket, () => {});
+    }, 1000);
+  });
+  let received = 0;
+  const other = createServer({ allowHalfOpen: true }, (socket) => {
+    socket.on("data", (chunk) => (received += chunk.length));
+    setTimeout(() => socket.end(), 600);
+  });
+  const nodes = [{ address: await mock.listen(t, slow) }, { address: await mock.listen(t, other) }];
+  assert.equal((await connect(t, nodes).get("a", "K")).version, 1);
+  assert.equal(received, 0);
 });
 
 test("a call goes on in later rounds", async (t) => {
