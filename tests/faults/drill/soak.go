@@ -28,7 +28,7 @@ const (
 	soakCallers = 32
 	soakSecrets = 31
 	// samplePeriod is the number of writes between two measurements.
-	samplePeriod = 50
+	samplePeriod = 100
 )
 
 // churn rewrites a few secrets under max_versions 1, and reads others.
@@ -37,6 +37,7 @@ type churn struct {
 	callers       []*client.Client
 	written, read []dsv.Path
 	samples       []sizes
+	before, after rowCounts // in the store of the first node
 }
 
 // soak: under steady churn with short retentions, only history takes more and more space.
@@ -61,10 +62,14 @@ func (d *drill) soak() {
 	d.Step("nine processes are up, with Apache Kafka", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	d.Step("a namespace keeps one version of each secret", c.prepare)
-	d.Step("its secrets are rewritten at a steady rate", c.run)
+	d.Step("the rows of a store are counted", c.countRows(&c.before))
+	d.Step("the secrets are rewritten at a steady rate", c.run)
+	d.Step("the rows are counted again", c.countRows(&c.after))
 	d.Step("the audit log has reached a plateau", c.checkAudit)
-	d.Step("Kafka keeps only the newest records and snapshots", c.checkKafka)
-	d.Step("the store has grown only by history", c.checkStore)
+	d.Step("all in Kafka but the snapshots has reached a plateau", c.checkKafka)
+	d.Step("Kafka keeps only the newest snapshots", c.checkSnapshots)
+	d.Step("the store has gained only history, and rows that expire", c.checkRows)
+	d.Step("its files keep little besides the rows", c.checkStoreFiles)
 }
 
 func (c *churn) prepare(ctx context.Context) error {

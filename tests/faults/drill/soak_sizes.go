@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,37 +14,56 @@ import (
 )
 
 const (
-	// maxStoreGrowth bounds what a write leaves in a store for the time of the drill: the row of its version, its
-	// outcome, which stays for a day, and its trimmed shard, which stays for an hour.
-	maxStoreGrowth = 1200
-	// maxSnapshotGrowth is the same for a snapshot, which has no shards. Kafka has two snapshots, and for a moment a third.
-	maxSnapshotGrowth = 800
-	maxSnapshots      = 3
-	// maxRecord bounds the record of a write in Kafka.
-	maxRecord = 1200
-	// tailWrites is after how many writes a store has its full tail of the log.
-	tailWrites = 4096
+	// maxSnapshots is how many snapshots of a partition Kafka has for a moment. It has two otherwise.
+	maxSnapshots = 3
+	// minChunkBatch tells the chunks of snapshots from other records, which are encrypted alike. The drill makes one
+	// write at a time, so its batches are far smaller.
+	minChunkBatch = 16 << 10
 	// printPeriod is the number of writes between two lines of output.
 	printPeriod = 1000
 )
 
-// sizes is the space that the files of the first node and of the broker take after some writes.
+// sizes is the space that the files of the first node and of the broker take.
 type sizes struct {
-	writes              int
-	store, audit, kafka int64
+	audit     int64
+	snapshots int64 // in Kafka
+	kafka     int64 // without the snapshots
 }
 
 func (c *churn) measure(writes int) {
-	data := c.d.c.DataDir(0)
-	s := sizes{
-		writes: writes,
-		store:  allocated(filepath.Join(data, "store", "0*")), // This leaves out the ballast.
-		audit:  allocated(filepath.Join(data, "audit")),
-		kafka:  allocated(filepath.Join(c.d.c.Kafka().Dir(), "*", "data", "*.log-*")),
+	s := sizes{audit: allocated(filepath.Join(c.d.c.DataDir(0), "audit"))}
+	files, _ := filepath.Glob(filepath.Join(c.d.c.Kafka().Dir(), "*", "data", "*", "*"))
+	for _, path := range files {
+		s.addKafkaFile(path)
 	}
 	c.samples = append(c.samples, s)
 	if writes%printPeriod == 0 {
-		fmt.Printf("      %6d writes: store %6d kB, audit log %6d kB, Kafka %6d kB\n", writes, s.store/1000, s.audit/1000, s.kafka/1000)
+		fmt.Printf("      %6d writes: store %6d kB, audit log %6d kB, snapshots %6d kB, rest of Kafka %6d kB\n",
+			writes, c.storeFiles()/1000, s.audit/1000, s.snapshots/1000, s.kafka/1000)
+	}
+}
+
+// storeFiles returns the space that the store of the first node takes without its ballast.
+func (c *churn) storeFiles() int64 {
+	return allocated(filepath.Join(c.d.c.DataDir(0), "store", "0*"))
+}
+
+// addKafkaFile adds a file of any topic, or of Kafka's own metadata. It skips one that is deleted meanwhile.
+func (s *sizes) addKafkaFile(path string) {
+	if filepath.Ext(path) != ".log" {
+		s.kafka += allocated(path)
+		return
+	}
+	const lengthAt, header = 8, 12 // A batch begins with its offset, and the length of the rest.
+	segment, _ := os.ReadFile(path)
+	for len(segment) >= header {
+		size := min(header+int(binary.BigEndian.Uint32(segment[lengthAt:])), len(segment))
+		if size >= minChunkBatch {
+			s.snapshots += int64(size)
+		} else {
+			s.kafka += int64(size)
+		}
+		segment = segment[size:]
 	}
 }
 
@@ -57,16 +78,16 @@ func allocated(pattern string) (bytes int64) {
 	return bytes
 }
 
-// peak returns the largest size in one fifth of the samples, counted from 0.
-func (c *churn) peak(fifth int, size func(sizes) int64) int64 {
+// peak returns the largest size in a part of the time, whose bounds are in percent.
+func (c *churn) peak(from, to int, size func(sizes) int64) int64 {
 	n := len(c.samples)
-	return slices.Max(lists.Map(c.samples[fifth*n/5:(fifth+1)*n/5], size))
+	return slices.Max(lists.Map(c.samples[from*n/100:to*n/100], size))
 }
 
 func (c *churn) checkAudit(context.Context) error {
 	const smallFiles = 256 << 10
 	audit := func(s sizes) int64 { return s.audit }
-	before, last := c.peak(3, audit), c.peak(4, audit)
+	before, last := c.peak(60, 80, audit), c.peak(80, 100, audit)
 	if before == 0 || last > before+smallFiles {
 		return fmt.Errorf("it has grown from %d to %d bytes in the last fifth of the time", before, last)
 	}
@@ -74,33 +95,38 @@ func (c *churn) checkAudit(context.Context) error {
 	return nil
 }
 
+// checkKafka compares the halves of the time. Steady growth would double the peak, while the random wait for a
+// checkpoint changes it by a tenth or two.
 func (c *churn) checkKafka(context.Context) error {
-	records := 3 * int64(soakKeep.Seconds()) * int64(*soakRate) * maxRecord
-	snapshots := maxSnapshots * int64(*soakWrites+enough) * maxSnapshotGrowth
-	last := c.peak(4, func(s sizes) int64 { return s.kafka })
-	if last == 0 || last > records+snapshots {
-		return fmt.Errorf("it takes %d bytes, and may take %d for records and %d for snapshots", last, records, snapshots)
+	kafka := func(s sizes) int64 { return s.kafka }
+	first, second := c.peak(0, 50, kafka), c.peak(50, 100, kafka)
+	summary := fmt.Sprintf("at most %d kB in the first half of the time, and %d kB in the second", first/1000, second/1000)
+	if first == 0 || second > first*3/2 {
+		return errors.New(summary)
 	}
-	c.d.Note("at most %d kB", last/1000)
+	c.d.Note("%s", summary)
 	return nil
 }
 
-// checkStore compares the sizes at the moments when the store has just freed space.
-func (c *churn) checkStore(context.Context) error {
-	var lows []sizes
-	for i, s := range c.samples[1:] {
-		if s.writes > tailWrites && s.store < c.samples[i].store {
-			lows = append(lows, s)
-		}
+func (c *churn) checkSnapshots(context.Context) error {
+	one := c.after.bytes(inSnapshots) * 11 / 10 // A chunk frames each row.
+	all := c.peak(0, 100, func(s sizes) int64 { return s.snapshots })
+	summary := fmt.Sprintf("at most %d kB, and one has up to %d kB", all/1000, one/1000)
+	if all == 0 || all > maxSnapshots*one {
+		return errors.New(summary)
 	}
-	if len(lows) < 2 {
-		return fmt.Errorf("it has freed space %d times", len(lows))
+	c.d.Note("%s", summary)
+	return nil
+}
+
+// checkStoreFiles allows for the rows that wait to be freed: up to half of the store, or 4 MiB.
+func (c *churn) checkStoreFiles(context.Context) error {
+	const minReclaim = 4 << 20
+	rows := c.after.bytes("")
+	summary := fmt.Sprintf("%d kB for %d kB of rows", c.after.files/1000, rows/1000)
+	if c.after.files > 2*rows+minReclaim {
+		return errors.New(summary)
 	}
-	first, last := lows[0], lows[len(lows)-1]
-	growth := (last.store - first.store) / int64(last.writes-first.writes)
-	if growth > maxStoreGrowth {
-		return fmt.Errorf("it has grown by %d bytes a write", growth)
-	}
-	c.d.Note("%d bytes a write, from write %d to %d", growth, first.writes, last.writes)
+	c.d.Note("%s", summary)
 	return nil
 }
