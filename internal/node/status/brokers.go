@@ -94,3 +94,16 @@ func brokerDiskLow(d dsv.BrokerDisk) *health.Finding {
 		"and the broker stops when it is full", d.Broker, d.Host, d.Free>>20, d.Size>>20).
 		About(fmt.Sprint("broker ", d.Broker), "")
 }
+
+// isFull reports whether a disk had so little room that it may have filled up since. A broker reports it only every half
+// minute, and no more once it has stopped.
+func isFull(d dsv.BrokerDisk) bool { return d.Free < min(d.Size/20, maxBrokerReserve/10) }
+
+// brokerDiskFull returns the finding about a broker that has stopped with a full disk.
+func brokerDiskFull(d dsv.BrokerDisk) *health.Finding {
+	return health.BrokerDiskLow.Newf("Kafka broker %d on %s is down, and its disk was full when it last answered: "+
+		"%d of %d MiB were free", d.Broker, d.Host, d.Free>>20, d.Size>>20).
+		About(fmt.Sprint("broker ", d.Broker), "").
+		WithNext("Free space on that disk or enlarge it, but do not delete any of Kafka's files. " +
+			"A broker of dsv-kafka then starts by itself.")
+}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/protocol/health"
@@ -22,7 +23,7 @@ func (r *report) diagnose() {
 			found = append(found, r.explainMachine(r.explainGaps(f.finding, f.gaps), f.machine))
 		}
 	}
-	found = slices.Concat(found, r.silentBrokers(), r.deafKeepers(), r.slowBrokers(), r.slowDisks())
+	found = slices.Concat(found, r.brokerDisks(), r.silentBrokers(), r.deafKeepers(), r.slowBrokers(), r.slowDisks())
 	for _, f := range slices.Concat(found, r.slowLog(), r.laggingBrokers()) {
 		if f.Kind.Severity() > health.Warning {
 			r.reasons = append(r.reasons, f)
@@ -97,6 +98,25 @@ func (r *report) ledBy() string {
 		return ""
 	}
 	return ". The log is led by " + strings.Join(leaders, ", ")
+}
+
+// brokerDisks returns a finding for each broker whose disk fills up. If the broker is down and its disk was full, that
+// is the cause, and to start it would not help.
+func (r *report) brokerDisks() []*health.Finding {
+	return lists.FilterMap(r.st.Log.Disks, func(d dsv.BrokerDisk) (*health.Finding, bool) {
+		p := r.newProcess(roleBroker, d.Broker, strings.ToLower(d.Host))
+		isDown := r.survey.isDown(p)
+		isLast := len(r.contacts) == 0 && !r.st.Log.Available // A log that is not replicated has no contacts.
+		if !isFull(d) || !isDown && !isLast {
+			f := brokerDiskLow(d)
+			return f, f != nil
+		}
+		f := r.explainBroker(brokerDiskFull(d).ExplainingAbout(p.subject(), health.BrokerDown), p)
+		if !r.st.Log.Available {
+			f = r.explainLog(f)
+		}
+		return f, true
+	})
 }
 
 // silentBrokers returns a finding for each broker that is down. If all are, LogDown says so once.

@@ -117,6 +117,27 @@ func TestASlowDiskExplainsItsNode(t *testing.T) {
 	})
 }
 
+func TestAFullDiskExplainsItsBroker(t *testing.T) {
+	inSettledCluster(t, func(t *testing.T, c *core.Cluster) {
+		reporter := c.Nodes[0].GatewayConfig(machines{NodeView: core.NoView}).Status
+		findings := func(free int64) []dsv.Finding {
+			return reporter.FindingsWith(t.Context(), dsv.BrokerDisk{Host: "vault1", Free: free, Size: 20 << 30})
+		}
+		all := findings(1 << 20)
+		if i := health.Index(all, health.BrokerDiskLow); i < 0 || !strings.Contains(all[i].Text, "is filling up") {
+			t.Errorf("while the broker runs: %+v", all)
+		}
+		c.Must(c.Broker.Close())
+		time.Sleep(time.Minute)
+		if f := findings(1 << 20)[0]; !strings.Contains(f.Text, "was full") || !strings.HasPrefix(f.Next, "Free space") {
+			t.Errorf("with a full disk: %+v", f)
+		}
+		if f := findings(3 << 30)[0]; !strings.HasPrefix(f.Next, "Start the brokers") {
+			t.Errorf("with a disk that is only low: %+v", f)
+		}
+	})
+}
+
 // A node that lags behind a change of the tokens refuses callers, as one that has diverged does.
 func TestLagIsNoDivergence(t *testing.T) {
 	inSettledCluster(t, func(t *testing.T, c *core.Cluster) {

@@ -37,7 +37,6 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 	}
 
 	r.st.Log.Disks = log.Disks()
-	r.add(lists.Map(r.st.Log.Disks, brokerDiskLow)...)
 
 	stats := log.Stats()
 	r.st.Log.Available = !log.Down()

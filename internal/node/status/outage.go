@@ -18,14 +18,14 @@ var outages = map[commitlog.Cause]struct{ text, next string }{
 	commitlog.LoginRefused: {"Kafka refuses this node's login",
 		"Check the node's user and password for Kafka."},
 	commitlog.NoLeader: {"a partition has no leader",
-		"Start the brokers that are down. Those of dsv-kafka elect a leader within about a minute. " +
+		"Start the brokers that are down, once their disks have room. Those of dsv-kafka elect a leader within about a minute. " +
 			"If they do not, run dsvctl log elect on a broker's machine."},
 	commitlog.TakesNoRecords: {"the brokers answer, but acknowledge no records",
 		"Check that enough brokers are in sync, and that their disks have room."},
 	commitlog.BrokerUnresponsive: {"Kafka does not answer at ",
 		"Check that the broker and its machine run, and the network to it."},
 	commitlog.BrokerRefuses: {"Kafka refuses connections at ",
-		"Start the brokers that are down. If they run, open their port in the firewall."},
+		"Start the brokers that are down, once their disks have room. If they run, open their port in the firewall."},
 	commitlog.BrokerUnresolved: {"the host name does not resolve in ",
 		"Add the broker's host to DNS."},
 	commitlog.BrokerTLS: {"the TLS handshake with Kafka fails at ",

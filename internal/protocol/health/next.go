@@ -55,7 +55,8 @@ func init() {
 	setNextStep("Fix the problem that dsvctl status or the node's log reports. The node then switches to the new log.", NewLogUnfollowed)
 	setNextStep("Check again in a minute. If the problem remains, check the load and the network of that node and of Kafka.",
 		Lagging, MemberUnsure)
-	setNextStep("Start that broker. If it runs, open its port in the firewall. Do not stop another broker meanwhile.", BrokerDown)
+	setNextStep("Start that broker, once its disk has room. If it runs, open its port in the firewall. "+
+		"Do not stop another broker meanwhile.", BrokerDown)
 	setNextStep("Check the disk and the load of that machine. Do not stop another broker meanwhile.", BrokerSlow)
 	setNextStep("Check the disk and the load of the broker that leads, and then those of the others.", LogSlow)
 	setNextStep("Start that machine, or fix its network. Do not stop or restart anything else meanwhile.", MachineDown)
@@ -63,7 +64,7 @@ func init() {
 	setNextStep("Check the routes and the firewalls between those machines.", LinkDown)
 	setNextStep("Look for disk errors in that machine's kernel log, and for other programs that keep the disk busy. "+
 		"Do not stop another machine meanwhile.", DiskSlow)
-	setNextStep("Start the brokers that are down, and do not stop any other broker.", BrokersOutOfSync)
+	setNextStep("Start the brokers that are down, once their disks have room. Do not stop any other broker.", BrokersOutOfSync)
 	setNextStep("Free space on that disk or enlarge it, but do not delete any of Kafka's files.", BrokerDiskLow)
 	setNextStep("Correct the brokers' clocks. If the log stays over a minute ahead, run dsvctl log rebuild --close.", LogClockAhead)
 	setNextStep("Check that NTP is running on the nodes and the brokers.", ClockSkew)
