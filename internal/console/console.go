@@ -1,7 +1,7 @@
 // Package console has the pages of the web console, and the headers that confine them.
 //
-// The pages in static/ are plain ES modules, served as they are written. They use only the public API and
-// [Parse]. A node serves them through package api/ui, and dsvctl through package ctl/relay.
+// The pages in static/ are plain ES modules, served as they are written. They use only the public API,
+// [Parse] and [Ask]. A node serves them through package api/ui, and dsvctl through package ctl/relay.
 //
 // There is no build step and no framework, so go install builds all of DSV and no npm package runs beside a secret. A
 // login provider's endpoints are configured and not discovered, because the Content-Security-Policy must name them
@@ -19,6 +19,9 @@ import (
 	"path"
 	"strings"
 	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit/inquiry"
 )
 
 // Path is where the console is served.
@@ -61,7 +64,12 @@ type Site struct {
 
 // New returns a Site.
 func New(s Settings) *Site {
-	settings, _ := json.Marshal(s) // Plain fields always encode.
+	withWords := struct {
+		Settings
+		Operations []dsv.AuditOp `json:"operations"`
+		Outcomes   []string      `json:"outcomes"`
+	}{s, dsv.AuditOps(), inquiry.Outcomes()}
+	settings, _ := json.Marshal(withWords) // Plain fields always encode.
 	return &Site{settings: settings, policy: securityPolicy(s.Provider)}
 }
 

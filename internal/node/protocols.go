@@ -21,7 +21,7 @@ func (n *Node) protocols() []api.Protocol {
 	if c := n.cfg.Console; !c.Disable {
 		provider := console.Provider{AuthorizationURL: c.AuthorizationURL, TokenURL: c.TokenURL, ClientID: c.ClientID, Scopes: c.Scopes}
 		site := console.New(console.Settings{Cluster: n.cfg.Cluster.Name, Provider: provider})
-		protocols = append(protocols, ui.Protocol{Site: site}, ui.Parsers{})
+		protocols = append(protocols, ui.Protocol{Site: site}, ui.Helpers{})
 	}
 	return protocols
 }

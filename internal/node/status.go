@@ -157,17 +157,8 @@ func (p nodeView) member(m config.Member) dsv.MemberStatus {
 		Staged:   -1,
 		DiskFree: -1,
 	}
-	answer := p.n.monitor.lastInfo(m.ID)
-	if answer == nil {
-		return s
-	}
-	s.Position = answer.Applied
-	s.Lag = 0
-	o := p.n.opened.Load()
-	for _, at := range answer.Partitions {
-		if o != nil && int(at.Partition) < o.rep.Partitions.Count() {
-			s.Lag += max(0, o.rep.Partitions.Applied(dsv.Partition(at.Partition))-at.Offset)
-		}
+	if answer := p.n.monitor.lastInfo(m.ID); answer != nil {
+		s.Position = answer.Applied
 	}
 	return s
 }

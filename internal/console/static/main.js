@@ -57,10 +57,12 @@ function show(reason) {
   author = session.me.caller;
   const route = currentRoute();
   const home = may("observe") && !may("list") && !may("read") ? "cluster" : "secrets";
-  const name = Object.hasOwn(PAGES, route.page) ? route.page : home;
+  const lostItsName = route.partial && route.page === "secret";
+  const name = Object.hasOwn(PAGES, route.page) && !lostItsName ? route.page : home;
   const page = PAGES[name];
   const main = h("main", { class: "stack", tabindex: -1 }, page.render({ query: route.query, signal: visit.signal }));
   const listed = name === "secrets" ? route.query.namespace : "";
+  if (route.partial) toast("What you had typed into this page was not kept.", "warn");
   main.prepend(
     ...unsavedNamespaces()
       .filter((namespace) => namespace !== listed)

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit/inquiry"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
@@ -83,7 +84,7 @@ func (l *logout) checkName(ctx context.Context, name string, provider, similar [
 		isOfLogin := func(e dsv.AuditEvent) bool {
 			return e.CallerName == name && strings.HasPrefix(e.Caller, auth.LoginPrefix)
 		}
-		if isKnown, _ := lookup.HasEvent(ctx, c, dsv.AuditFilter{Caller: name}, isOfLogin); !isKnown {
+		if isKnown, _ := inquiry.HasEvent(ctx, c, dsv.AuditFilter{Caller: name}, isOfLogin); !isKnown {
 			l.doubt(unchecked, "this token lacks the audit right on all namespaces")
 		}
 		return nil, nil
@@ -99,14 +100,14 @@ func (l *logout) checkName(ctx context.Context, name string, provider, similar [
 		l.doubt(unchecked, err)
 		return nil, nil
 	}
-	recent := lookup.RecentLogins(ctx, c)
+	recent := inquiry.RecentLogins(ctx, c)
 	names := lists.FilterMap(recent, func(e dsv.AuditEvent) (string, bool) { return e.CallerName, isLoginAt(e, provider) })
 	if !isKnown && !l.yes {
 		return nil, cmdutil.Usage("nobody was logged out, since the audit log has no login of that name at the issuer " + provider[0] + ": " +
 			cmp.Or(lookup.Suggest(name, names), "dsvctl audit list --operation login shows the names and their issuers.") +
 			" If both are right and that caller has not logged in, give --yes")
 	}
-	return lookup.OtherCapitals(name, names), nil
+	return inquiry.OtherCapitals(name, names), nil
 }
 
 // auditor returns the client with which to ask the audit log, and whether its token may see logins.
@@ -125,7 +126,7 @@ func (l *logout) auditor(ctx context.Context) (_ *client.Client, seesLogins bool
 
 func hasLoggedIn(ctx context.Context, c *client.Client, name string, since time.Time, issuers ...string) (bool, error) {
 	f := dsv.AuditFilter{Caller: name, Operation: dsv.AuditLogin, Since: since}
-	return lookup.HasEvent(ctx, c, f, func(e dsv.AuditEvent) bool { return e.CallerName == name && isLoginAt(e, issuers) })
+	return inquiry.HasEvent(ctx, c, f, func(e dsv.AuditEvent) bool { return e.CallerName == name && isLoginAt(e, issuers) })
 }
 
 // isLoginAt goes by the detail of a login's event, which begins with ISSUER/BINDING.

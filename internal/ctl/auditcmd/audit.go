@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit/inquiry"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
@@ -55,14 +56,7 @@ func (f *auditFlags) register(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.operation, "operation", "", "only one of "+strings.Join(operations, ", "))
 	cmd.Flags().StringVar(&f.outcome, "outcome", "", "only ok, failed, or an error code such as denied")
 	lookup.CompleteWords(cmd, "operation", operations...)
-	lookup.CompleteWords(cmd, "outcome", auditOutcomes()...)
-}
-
-// auditOutcomes returns the values of --outcome. Nodes take any word, since their releases may differ.
-func auditOutcomes() []string {
-	codes := lists.Map(dsv.Codes(), func(code dsv.Code) string { return string(code) })
-	slices.Sort(codes)
-	return append([]string{dsv.AuditOK, dsv.AuditFailed, dsv.AuditSuperseded}, codes...)
+	lookup.CompleteWords(cmd, "outcome", inquiry.Outcomes()...)
 }
 
 // auditFilter returns the filter for the flags, and for a secret if one is named. Only -n narrows it to a namespace:
@@ -75,7 +69,7 @@ func auditFilter(a *cmdutil.App, flags auditFlags, secret string) (dsv.AuditFilt
 	if err != nil {
 		return dsv.AuditFilter{}, err
 	}
-	if known := auditOutcomes(); flags.outcome != "" && !slices.Contains(known, flags.outcome) {
+	if known := inquiry.Outcomes(); flags.outcome != "" && !slices.Contains(known, flags.outcome) {
 		return dsv.AuditFilter{}, dsv.Invalid("outcome", "must be one of "+strings.Join(known, ", "))
 	}
 	f := dsv.AuditFilter{
@@ -122,11 +116,11 @@ func checkCaller(ctx context.Context, a *cmdutil.App, c *client.Client, caller s
 	if caller == "" {
 		return nil
 	}
-	if isKnown, err := lookup.IsCaller(ctx, c, caller); isKnown || err != nil {
+	if isKnown, err := inquiry.IsCaller(ctx, c, caller); isKnown || err != nil {
 		return err
 	}
 	a.Note("dsvctl: the audit log knows no such caller, as far as it goes back and this token may see it: %s",
-		cmp.Or(lookup.Suggest(caller, lookup.CallerNames(ctx, c)), "dsvctl audit list shows the names. For a leaked value, use dsvctl scan"))
+		cmp.Or(lookup.Suggest(caller, inquiry.CallerNames(ctx, c)), "dsvctl audit list shows the names. For a leaked value, use dsvctl scan"))
 	return exit.Error(exit.Degraded)
 }
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/audit/inquiry"
 	"github.com/dsvault/dsv/internal/audit/readers"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
-	"github.com/dsvault/dsv/internal/ctl/lookup"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/secretio"
@@ -192,7 +192,7 @@ func (s layerSearch) hadLookedInto(ctx context.Context, namespace string, r dsv.
 	isLook := func(e dsv.AuditEvent) bool {
 		return e.Namespace == namespace && slices.Contains([]dsv.AuditOp{dsv.AuditList, dsv.AuditMetadata, dsv.AuditRead}, e.Operation)
 	}
-	return lookup.HasEvent(ctx, s.client, f, isLook)
+	return inquiry.HasEvent(ctx, s.client, f, isLook)
 }
 
 // candidates returns the readers of other namespaces than upper who may not have read the same key in upper since. It

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit/inquiry"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
@@ -52,7 +53,7 @@ you ask for, or if --compare could not read something.`,
 		if err != nil {
 			return err
 		}
-		others := lookup.OtherCapitals(f.Caller, lookup.CallerNames(cmd.Context(), c))
+		others := inquiry.OtherCapitals(f.Caller, inquiry.CallerNames(cmd.Context(), c))
 		if err := o.checkCaller(cmd.Context(), a, c, f.Caller, others); err != nil {
 			return err
 		}
@@ -75,6 +76,7 @@ you ask for, or if --compare could not read something.`,
 		} else {
 			err = o.printReads(a, found)
 		}
+		noteCallers(cmd.Context(), a, c, f.Caller, found.Reads)
 		incomplete := reportCoverage(a, found.AuditCoverage, f.Since)
 		if incomplete != nil {
 			a.Note("only the node that served a write records it, so values that the caller wrote may be missing")
@@ -113,10 +115,10 @@ func (o exposedOptions) check() error {
 }
 
 func (o exposedOptions) printReads(a *cmdutil.App, found dsv.AuditReads) error {
-	current := lists.Count(found.Reads, mayBeCurrent)
+	current := lists.Count(found.Reads, inquiry.MayBeCurrent)
 	past := len(found.Reads) - current
 	if o.current {
-		found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !mayBeCurrent(r) })
+		found.Reads = slices.DeleteFunc(found.Reads, func(r dsv.AuditUse) bool { return !inquiry.MayBeCurrent(r) })
 	}
 	err := a.Print(found, func(w io.Writer) { exposedTable(w, found.Reads) })
 	if current > 0 {
@@ -131,16 +133,11 @@ func (o exposedOptions) printReads(a *cmdutil.App, found dsv.AuditReads) error {
 	return err
 }
 
-// mayBeCurrent is also true for a version that an undelete would make current, and for one of unknown state.
-func mayBeCurrent(r dsv.AuditUse) bool {
-	return r.State != dsv.VersionPast && r.State != dsv.VersionDestroyed
-}
-
 func exposedTable(w io.Writer, reads []dsv.AuditUse) {
 	output.Row(w, "SECRET", "VERSION", "STATE", "REPLACE", "READS", "LAST", "CALLER", "NOTE")
 	for _, r := range reads {
 		replace := "maybe"
-		if mayBeCurrent(r) {
+		if inquiry.MayBeCurrent(r) {
 			replace = "yes"
 		}
 		output.Row(w, secretText(r.Namespace, r.Key, r.Summed), lookup.FormatVersion(r.Version), cmp.Or(r.State, "unknown"),

@@ -91,5 +91,12 @@ func (a *App) Scanning(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
+// ScanClient returns a client like those of [App.Scanning], for a command that also reads values for their own sake.
+func (a *App) ScanClient() (*client.Client, error) {
+	own := *a
+	own.agentSuffix = readers.ScanAgent
+	return own.Client()
+}
+
 // Streams returns the standard streams for a child process.
 func (a *App) Streams() run.Streams { return run.Streams{In: a.Stdin, Out: a.Stdout, Err: a.Stderr} }

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
@@ -52,10 +53,10 @@ func CheckUnreadable(e *resolve.File, template []byte, stored []dotenv.Store) er
 // linesWith returns the lines of a template that have a value, or a part of it that is a secret by itself. text is the
 // template without its names.
 func linesWith(template, text []byte, st dotenv.Store) (lines []int) {
-	var long []match.Part
-	for _, part := range match.Parts(st.Value) {
+	var long []valuepart.Part
+	for _, part := range valuepart.Split(st.Value) {
 		value := part.Text.Reveal()
-		isSecret := part.Piece != "" || match.NamesSecret(cmp.Or(part.Field, st.Key.String()))
+		isSecret := part.Piece != "" || valuepart.NamesSecret(cmp.Or(part.Field, st.Key.String()))
 		isOrdinary := part.Field != "" || len(value) <= maxOrdinary && ordinaryValue().Match(value)
 		if isSecret {
 			isOrdinary = ordinaryPassword().Match(value)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/match"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 )
 
 // Remaining is a secret or a field that still has an exposed value. If it is not live, an undelete would make it live.
@@ -46,7 +46,7 @@ func (r *Reader) sharedParts(exposed, candidates []Version) []Remaining {
 		for _, part := range r.Except.parts(v) {
 			origin, isExposed := origins[string(part.Text.Reveal())]
 			source := v.source(part)
-			isListed := listed[source] || listed[v.source(match.Part{Field: part.Field})]
+			isListed := listed[source] || listed[v.source(valuepart.Part{Field: part.Field})]
 			if isExposed && !isListed {
 				listed[source] = true
 				remaining = append(remaining, Remaining{source, origin})
@@ -72,7 +72,7 @@ func (r *Reader) exposedVersions(reads []dsv.AuditUse) (versions []Version, reco
 		seen[name+read.State] = true
 		v := Version{Path: path, Number: read.Version}
 		if read.State == string(dsv.CodeDeleted) || read.State == string(dsv.CodeExpired) {
-			source := v.source(match.Part{})
+			source := v.source(valuepart.Part{})
 			recoverable = append(recoverable, Remaining{source, source})
 		}
 		switch {

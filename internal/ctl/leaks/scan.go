@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/dsvault/dsv/internal/base/valuepart"
 	"github.com/dsvault/dsv/internal/ctl/leaks/unpack"
 	"github.com/dsvault/dsv/internal/ctl/match"
 )
@@ -25,7 +26,7 @@ type Scan struct {
 func NewScan(versions []Version, wanted Wanted) *Scan {
 	s := &Scan{walker: new(unpack.Walker)}
 	s.results = results{Report: Report{Findings: []Finding{}, Unread: []Unread{}}, room: maxFindings}
-	var values []match.Part
+	var values []valuepart.Part
 	for _, v := range versions {
 		if v.Live && v.Mark.Misses(v.Value) {
 			s.Mislabeled = append(s.Mislabeled, v.Path.String())

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/ctl/match"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 )
 
 // Source names a value, or a part of one, without showing it.
@@ -18,18 +18,18 @@ type Source struct {
 	Live      bool   `json:"live"`
 }
 
-func (v Version) source(p match.Part) Source {
+func (v Version) source(p valuepart.Part) Source {
 	return Source{v.Path.NS.String(), v.Path.Key.String(), v.Number, p.Field, p.Piece, v.Live}
 }
 
 // Name is NAMESPACE:KEY with the field and the piece.
 func (s Source) Name() string {
-	return match.Part{Field: s.Field, Piece: s.Piece}.Name(s.Namespace + ":" + s.Key)
+	return valuepart.Part{Field: s.Field, Piece: s.Piece}.Name(s.Namespace + ":" + s.Key)
 }
 
 // NameWithVersion is Name with @VERSION after the key.
 func (s Source) NameWithVersion() string {
-	return match.Part{Field: s.Field, Piece: s.Piece}.Name(versionName(s.Namespace+":"+s.Key, s.Version))
+	return valuepart.Part{Field: s.Field, Piece: s.Piece}.Name(versionName(s.Namespace+":"+s.Key, s.Version))
 }
 
 // whole returns the source of the value that s is a part of.
@@ -53,7 +53,7 @@ func (e Except) Check() error {
 }
 
 func (e Except) has(secret dsv.Path, field string) bool {
-	name := match.Part{Field: field}.Name(secret.Key.String())
+	name := valuepart.Part{Field: field}.Name(secret.Key.String())
 	return slices.ContainsFunc(e, func(pattern string) bool {
 		short, _ := path.Match(pattern, name)
 		full, _ := path.Match(pattern, secret.NS.String()+":"+name)
@@ -62,6 +62,6 @@ func (e Except) has(secret dsv.Path, field string) bool {
 }
 
 // parts returns the parts of a version that no pattern leaves out.
-func (e Except) parts(v Version) []match.Part {
-	return slices.DeleteFunc(match.Parts(v.Value), func(p match.Part) bool { return e.has(v.Path, p.Field) })
+func (e Except) parts(v Version) []valuepart.Part {
+	return slices.DeleteFunc(valuepart.Split(v.Value), func(p valuepart.Part) bool { return e.has(v.Path, p.Field) })
 }

@@ -1,6 +1,9 @@
 package leaks
 
-import "github.com/dsvault/dsv/internal/ctl/match"
+import (
+	"github.com/dsvault/dsv/internal/base/valuepart"
+	"github.com/dsvault/dsv/internal/ctl/match"
+)
 
 // Wanted says which parts of the values a scan searches for.
 type Wanted struct {
@@ -11,7 +14,7 @@ type Wanted struct {
 
 // parts returns the parts of a version to search for, and their lines. It counts and names the
 // others in a report.
-func (w Wanted) parts(v Version, r *Report) (parts []match.Part) {
+func (w Wanted) parts(v Version, r *Report) (parts []valuepart.Part) {
 	key := v.Path.Key.String()
 	for _, part := range w.Except.parts(v) {
 		switch {
@@ -32,7 +35,7 @@ func (w Wanted) parts(v Version, r *Report) (parts []match.Part) {
 }
 
 // linesOf returns the lines to search for, since a log puts a prefix before each line of a value.
-func linesOf(v Version, part match.Part, r *Report) (lines []match.Part) {
+func linesOf(v Version, part valuepart.Part, r *Report) (lines []valuepart.Part) {
 	for _, line := range part.OwnLines() {
 		switch {
 		case v.Mark.Covers(line):
@@ -46,7 +49,7 @@ func linesOf(v Version, part match.Part, r *Report) (lines []match.Part) {
 }
 
 // nameOf names a part, with the version unless that is the current one.
-func (v Version) nameOf(part match.Part) string {
+func (v Version) nameOf(part valuepart.Part) string {
 	if v.Live {
 		return v.source(part).Name()
 	}

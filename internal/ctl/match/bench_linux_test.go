@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 )
 
 // usage returns the processor time of this process, and the most memory that it has had.
@@ -106,9 +107,9 @@ func (s sample) textLine() string {
 // BenchmarkSearch searches logs and hostile input for 10,000 secrets and their parts. Each block of 1 MiB has one.
 func BenchmarkSearch(b *testing.B) {
 	s := sample{rand.New(rand.NewPCG(1, 0))}
-	var parts []Part
+	var parts []valuepart.Part
 	for i := range 10_000 {
-		parts = append(parts, Parts(dsv.SecretOf([]byte(s.secret(i))))...)
+		parts = append(parts, valuepart.Split(dsv.SecretOf([]byte(s.secret(i))))...)
 	}
 	start, _ := usage(b)
 	m := New(parts)

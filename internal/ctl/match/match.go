@@ -16,10 +16,12 @@ import (
 	"bytes"
 	"strings"
 	"sync"
+
+	"github.com/dsvault/dsv/internal/base/valuepart"
 )
 
-// MinLength is the length in bytes of the shortest value that is matched. Shorter ones occur in any text.
-const MinLength = 6
+// MinLength is the length in bytes of the shortest value that is matched.
+const MinLength = valuepart.MinLength
 
 // These limits bound the time and the memory of a search. docs/reference/encodings.md states them.
 const (
@@ -37,7 +39,7 @@ const marginBytes = " \t\r\n+-#/>"
 
 // Matcher knows a set of values. It is safe for concurrent use.
 type Matcher struct {
-	values   []Part
+	values   []valuepart.Part
 	root     node
 	filter   *filter
 	alphabet *alphabet
@@ -46,7 +48,7 @@ type Matcher struct {
 }
 
 // New returns a matcher for those of the values that have at least MinLength bytes. They must not change afterwards.
-func New(values []Part) *Matcher {
+func New(values []valuepart.Part) *Matcher {
 	var patterns []pattern
 	longest := 0
 	for i, value := range values {

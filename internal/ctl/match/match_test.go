@@ -12,11 +12,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func matcherOf(values ...string) *Matcher {
-	return New(lists.Map(values, func(v string) Part { return Part{Text: dsv.SecretOf([]byte(v))} }))
+	return New(lists.Map(values, func(v string) valuepart.Part { return valuepart.Part{Text: dsv.SecretOf([]byte(v))} }))
 }
 
 func randomText(r *rand.Rand, alphabet string, length int) string {

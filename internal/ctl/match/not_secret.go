@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
@@ -22,7 +23,7 @@ func MarkOf(labels dsv.Labels) NotSecretMark { return NotSecretMark(labels.Get(N
 
 // Misses reports whether there is a mark, but it shows no part of a value. Somebody may have set it to "true".
 func (m NotSecretMark) Misses(value dsv.Secret) bool {
-	return m != "" && !slices.ContainsFunc(Parts(value), m.Covers)
+	return m != "" && !slices.ContainsFunc(valuepart.Split(value), m.Covers)
 }
 
 // WarnOfMisses names the secrets whose marks miss their values, if there are any.
@@ -34,8 +35,8 @@ func WarnOfMisses(note output.NoteFunc, secrets []string) {
 }
 
 // Covers reports whether the mark shows a part of its secret's value. A mark that is JSON shows each string in it.
-func (m NotSecretMark) Covers(part Part) bool {
-	return m != "" && slices.ContainsFunc(Parts(dsv.SecretOf([]byte(m))), func(shown Part) bool {
+func (m NotSecretMark) Covers(part valuepart.Part) bool {
+	return m != "" && slices.ContainsFunc(valuepart.Split(dsv.SecretOf([]byte(m))), func(shown valuepart.Part) bool {
 		return shown.Text.Equal(part.Text)
 	})
 }

@@ -186,7 +186,7 @@ func (l *layer) noteCut(p path) {
 		isNumbered := len(rest) > 1 && (rest[0] != '&' || rest[1] == '#')
 		likely = likely && beginsCode(rest[0]) && (isNumbered || l.matcher.filter.escapedStart)
 	case p.after == '\n' && l.depth == 0:
-		// This margin may be a prompt. The lines before it are values of their own to a masker: see Part.Lines.
+		// This margin may be a prompt. The lines before it are values of their own to a masker: see valuepart.Part.Lines.
 		likely = likely && !bytes.HasSuffix(rest, []byte("> ")) && !bytes.HasSuffix(rest, []byte("# "))
 	}
 	l.noteOpen(start, likely)

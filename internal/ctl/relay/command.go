@@ -12,10 +12,12 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/disk"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -23,6 +25,9 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/project"
 	"github.com/dsvault/dsv/internal/ctl/run"
 )
+
+// tokenCheckTime is how long a new link waits for the cluster to accept the token.
+const tokenCheckTime = 3 * time.Second
 
 // uiRun is one run of dsvctl ui.
 type uiRun struct {
@@ -70,6 +75,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		return Environment{Name: e.Name, Layers: e.Namespaces, Elsewhere: !u.app.Settings.SharesCluster(e)}
 	})
 	console := New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c, environments...)
+	console.scanner = sync.OnceValues(u.app.ScanClient)
 	link := console.NewLink()
 	u.app.Waiting.Stop()
 	u.app.Note("The console acts as %s in %s.", me.Name, u.app.ClusterName())
@@ -80,11 +86,9 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		defer remove()
 	}
 	run.KeepRunningInBackground()
-	go func() { // A read of standard input cannot be interrupted, so this ends with the process.
-		for lines := bufio.NewScanner(u.app.Stdin); lines.Scan(); {
-			fmt.Fprintln(u.app.Stdout, console.NewLink())
-		}
-	}()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	go u.printLinks(ctx, console, end) // A read of standard input cannot be interrupted, so this ends with the process.
 
 	server := &http.Server{Handler: console, ReadHeaderTimeout: 10 * time.Second}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -92,7 +96,26 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
+	if err := context.Cause(ctx); dsv.KindOf(err) == dsv.KindUnauthenticated {
+		return err
+	}
 	return nil
+}
+
+// printLinks prints a link for each line of standard input. If the cluster no longer accepts the token, no link can
+// work, so it ends the command with that error.
+func (u *uiRun) printLinks(ctx context.Context, console *Relay, end context.CancelCauseFunc) {
+	for lines := bufio.NewScanner(u.app.Stdin); lines.Scan(); {
+		patience, cancel := context.WithTimeout(ctx, tokenCheckTime)
+		_, err := console.cluster.WhoAmI(patience)
+		cancel()
+		if dsv.KindOf(err) == dsv.KindUnauthenticated {
+			end(err)
+			return
+		}
+		console.refused.Store(false)
+		fmt.Fprintln(u.app.Stdout, console.NewLink())
+	}
 }
 
 // openPrivately takes the browser to link through a private file, because other users can read a command line.

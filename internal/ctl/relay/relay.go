@@ -8,12 +8,14 @@
 package relay
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"maps"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -58,6 +60,11 @@ type Relay struct {
 	site     *console.Site
 	mux      *http.ServeMux
 	sessions *sessions
+
+	// scanner returns the client for the reads that only compare values.
+	scanner func() (*client.Client, error)
+	// refused is set while the cluster does not accept the token, so that no link can sign a tab in.
+	refused atomic.Bool
 }
 
 // New returns a Relay that browsers reach at host, such as "127.0.0.1:8080". The pages show name as that of the cluster,
@@ -69,14 +76,17 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 		site:     console.New(console.Settings{Cluster: name, Relay: true, EndToEnd: cluster.EndToEnd()}),
 		mux:      http.NewServeMux(),
 		sessions: newSessions(),
+		scanner:  func() (*client.Client, error) { return cluster, nil },
 	}
 	rl.mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	rl.mux.HandleFunc("GET "+console.Path, rl.sendFile)
+	rl.mux.HandleFunc("GET /session", rl.sendState)
 	rl.mux.HandleFunc("POST /session", rl.signIn)
 	rl.mux.HandleFunc("DELETE /session", rl.signOut)
 	routes := maps.Clone(forwarded)
 	maps.Copy(routes, projectLayers(environments).routes())
 	routes["POST "+console.ParsePath+"{name}"] = parse
+	routes["POST "+console.AskPath+"{name}"] = rl.ask
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
 	}
@@ -110,6 +120,12 @@ func (rl *Relay) sendFile(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(body) // The browser may have left.
 }
 
+// sendState tells a tab that is not signed in whether a new link can help.
+func (rl *Relay) sendState(w http.ResponseWriter, _ *http.Request) {
+	body, _ := json.Marshal(map[string]bool{"refused": rl.refused.Load()}) // A map of bools always encodes.
+	send(w, http.StatusOK, body)
+}
+
 func (rl *Relay) signIn(w http.ResponseWriter, r *http.Request) {
 	key, ok := rl.sessions.redeem(bearer(r))
 	if !ok {
@@ -137,6 +153,9 @@ func (rl *Relay) forward(w http.ResponseWriter, r *http.Request, handle route) {
 		return
 	}
 	got, err := handle(rl.cluster, r, body)
+	if dsv.KindOf(err) == dsv.KindUnauthenticated {
+		rl.refused.Store(true)
+	}
 	if err != nil {
 		sendError(w, dsv.AsError(err))
 		return
@@ -164,6 +183,26 @@ func proxy(c *client.Client, r *http.Request, body []byte) (got response, err er
 func parse(_ *client.Client, r *http.Request, body []byte) (response, error) {
 	parsed, err := console.Parse(r.PathValue("name"), body)
 	return response{status: http.StatusOK, body: parsed}, err
+}
+
+// ask answers one of the pages' questions from the cluster's answers.
+func (rl *Relay) ask(c *client.Client, r *http.Request, body []byte) (response, error) {
+	return answer(console.Ask(r.Context(), scanningCluster{c, rl.scanner}, r.PathValue("name"), body))
+}
+
+// scanningCluster is the [console.Cluster] of a relay.
+type scanningCluster struct {
+	*client.Client
+	scanner func() (*client.Client, error)
+}
+
+// Scan reads a value through the client that the audit log does not take for one of its users.
+func (c scanningCluster) Scan(ctx context.Context, path dsv.Path, version uint64) (dsv.Found, error) {
+	scanner, err := c.scanner()
+	if err != nil {
+		return dsv.Found{}, err
+	}
+	return scanner.Get(ctx, path, &dsv.ReadOptions{Version: version})
 }
 
 func bearer(r *http.Request) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/valuepart"
 	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
@@ -52,7 +53,7 @@ type maskedValues struct {
 
 // namedPart is a part of the value of a reference.
 type namedPart struct {
-	match.Part
+	valuepart.Part
 	name string
 }
 
@@ -65,7 +66,7 @@ func (m *maskedValues) add(secrets map[string]maskable, note output.NoteFunc) {
 		if secrets[name].isMislabeled() {
 			missed = append(missed, name)
 		}
-		for _, part := range match.Parts(secrets[name].value) {
+		for _, part := range valuepart.Split(secrets[name].value) {
 			if secrets[name].mark.Covers(part) {
 				marked = append(marked, part.Name(name))
 				continue
@@ -95,14 +96,14 @@ func (m *maskedValues) add(secrets map[string]maskable, note output.NoteFunc) {
 	m.marked = marked
 	m.missed = missed
 	// A logger puts a prefix before each line of a value, so the lines are masked by themselves too.
-	all := lists.Map(m.values, func(p namedPart) match.Part { return p.Part })
+	all := lists.Map(m.values, func(p namedPart) valuepart.Part { return p.Part })
 	for _, part := range m.values {
 		all = append(all, part.Lines()...)
 	}
 	m.matcher.Store(match.New(all))
 }
 
-func isShort(p match.Part) bool { return p.Text.Len() < match.MinLength }
+func isShort(p valuepart.Part) bool { return p.Text.Len() < match.MinLength }
 
 func (m *maskedValues) noteShort(name string) {
 	if !slices.Contains(m.short, name) {

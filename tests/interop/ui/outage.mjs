@@ -1,6 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { card, click, env, get, inspect, open, put, see, signedIn, startRelay, type, visit } from "./harness.mjs";
+import {
+  api,
+  card,
+  click,
+  env,
+  get,
+  inspect,
+  nodes,
+  open,
+  put,
+  see,
+  signedIn,
+  startRelay,
+  type,
+  visit,
+} from "./harness.mjs";
 
 async function control(action) {
   const response = await fetch(`${env.DSV_TEST_CONTROL}/${action}`, { method: "POST" });
@@ -26,7 +41,13 @@ test("a node is killed meanwhile, and comes back", async (t) => {
   await inspect(direct, "lost-contact", false);
   await visit(relayed, "cluster");
   await see(card(relayed, "Findings"), "n1 does not answer");
-  await see(card(relayed, "Findings"), "docs/runbooks/node-down.md");
+  const runbook = card(relayed, "Findings").getByRole("link", { name: "docs/runbooks/node-down.md" }).first();
+  assert.match(await runbook.getAttribute("href"), /^https:.*\/docs\/runbooks\/node-down\.md$/);
+  const nodeRow = (node) => card(relayed, "Nodes").getByRole("row", { name: new RegExp(`^${node} `) });
+  await see(nodeRow("n1").locator('[data-column="Lag"]'), "?");
+  await see(nodeRow("n2").locator('[data-column="May be stopped"]'), "n1 does not answer");
+  const { members } = await (await api.get(`${nodes[1]}/v1/cluster`)).json();
+  assert.equal(members.find((member) => member.node === "n1").lag, -1);
   await see(relayed.locator(".machine.bad"), "n1");
   await relayed.getByLabel("1 machine can fail").waitFor();
   await relayed.getByText("Stored version").waitFor({ state: "detached" });

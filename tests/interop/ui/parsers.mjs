@@ -23,18 +23,17 @@ test("a name that is shown can be typed again", async () => {
     assert.equal(spellKey(showName(key)), key);
 });
 
-test("rules cover what they cover on the nodes", async () => {
-  const { covers } = await load("rules");
-  for (const [rule, covered, others] of [
-    ["", "a a/b:K", ""],
-    ["shop", "shop shop/a:K", "shops"],
-    ["shop:db-*", "shop shop:db-1", "shop:db shop/a shop/a:db-1"],
-    ["shop/*/dev", "shop/a/dev shop/a/dev/b:K", "shop shop/dev:K"],
-    ["/ except a/b except a:K except c:*", "a a:L c/d", "a/b a/b/c:K a:K c"],
-    ["a except a/{b}", "", "a a:K"],
+test("a field for a name takes what the pages print", async () => {
+  const { readPath, showAlone, showPath } = await load("text");
+  for (const [namespace, key] of [
+    ["shop/prod", "KEY"],
+    ["a%3Ab", "Logging%3ALevel"],
   ]) {
-    for (const name of covered.match(/\S+/g) ?? []) assert.ok(covers(rule, ...name.split(":")), `${rule} ${name}`);
-    for (const name of others.match(/\S+/g) ?? []) assert.ok(!covers(rule, ...name.split(":")), `${rule} ${name}`);
+    const printed = showPath({ namespace, key });
+    for (const fields of [[printed], [` ${printed} `, "OLD"], ["", printed], ["other", printed]])
+      assert.deepEqual(readPath(...fields), { namespace, key }, String(fields));
+    assert.deepEqual(readPath(showAlone(namespace), showAlone(key)), { namespace, key });
+    assert.deepEqual(readPath(`${showAlone(namespace)}/:`), { namespace, key: "" });
   }
 });
 

@@ -48,8 +48,8 @@ test("a leaked token's reads are listed until they are replaced, and the token i
   await put("leak", { LIVE: "v", REPLACED: "v", DELETED: "v", UNREAD: "v" });
   const leaked = ctl("token create --name leaky --prefix leak --verb read,audit");
   const narrow = await signedIn(t, "exposed?caller=nobody", leaked);
-  await see(narrow, "You may audit only some secrets");
-  await see(narrow, "No read is on record");
+  await see(narrow, "You may not audit all secrets");
+  await see(narrow, "No such caller is known");
   for (const key of ["LIVE", "REPLACED", "DELETED"])
     await api.get(`${nodes[0]}/v1/ns/leak/secrets/${key}`, { headers: { Authorization: `Bearer ${leaked}` } });
   await put("leak", { REPLACED: "w" });
@@ -67,9 +67,11 @@ test("a leaked token's reads are listed until they are replaced, and the token i
   assert.doesNotMatch(page.url(), /sk_live/);
   await type(page, "Caller", leaked);
   await click(page, "Show reads");
-  await see(card(page, "May still be live"), "leak:REPLACED");
+  await see(row(card(page, "Needs a new value"), "leak:REPLACED"), "not compared");
+  await click(page, "Read and compare values");
+  await see(card(page, "Replaced in DSV"), "leak:REPLACED");
   assert.doesNotMatch(page.url(), /dsv\./);
-  assert.equal(await page.getByText("only some secrets").count(), 0);
+  assert.equal(await page.getByText("may not audit").count(), 0);
   assert.deepEqual(await card(page, "Needs a new value").getByRole("link").allTextContents(), [
     "leak:DELETED",
     "leak:LIVE",
@@ -79,14 +81,14 @@ test("a leaked token's reads are listed until they are replaced, and the token i
   await click(page, "Edit leak:LIVE");
   await click(page, "Generate");
   await click(page, "Save");
-  await see(card(page, "May still be live"), "leak:LIVE");
+  await see(card(page, "Replaced in DSV"), "leak:LIVE");
 
   ctl("secret undelete leak:DELETED");
   ctl("secret move leak:DELETED RENAMED");
   await page.reload();
   await see(row(card(page, "Needs a new value"), "leak:RENAMED"), "read as leak:DELETED");
   await see(card(page, "Find every copy"), "--compare");
-  await see(page, "revoked already");
+  await see(page, "Its access has ended");
   assert.equal(await page.getByText("token revoke").count(), 0);
 });
 

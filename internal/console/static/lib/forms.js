@@ -4,7 +4,7 @@
 import { div, fill, h } from "./dom.js";
 import { parseTime } from "./parse.js";
 import { listNamespaces } from "./secrets.js";
-import { dateTime, showName } from "./text.js";
+import { dateTime, showAlone } from "./text.js";
 import { button, failure, whileBusy } from "./widgets.js";
 
 // A browser would otherwise save what is typed, or send it to a spelling service.
@@ -70,7 +70,7 @@ export const submit = (text, classes = "primary") => h("button", { class: classe
 
 /** Returns an input that offers the page's namespaceChoices. @param {string} namespace */
 export function namespaceInput(namespace = "") {
-  return input({ value: showName(namespace), required: true, list: "namespaces", placeholder: "shop/prod" });
+  return input({ value: showAlone(namespace), required: true, list: "namespaces", placeholder: "shop/prod" });
 }
 
 /** @param {AbortSignal} signal */
@@ -80,7 +80,7 @@ export function namespaceChoices(signal) {
     (all) =>
       fill(
         list,
-        all.slice(0, 1000).map((name) => h("option", { value: showName(name) })),
+        all.slice(0, 1000).map((name) => h("option", { value: showAlone(name) })),
       ),
     () => {}, // The person can still type a name.
   );

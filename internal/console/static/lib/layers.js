@@ -52,7 +52,7 @@ export async function listWithEnvironments(signal, deleted = true) {
 }
 
 /** Returns the layers below a namespace, the lowest first. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<string[]>} */
-async function inheritsOf(namespace, signal) {
+export async function inheritsOf(namespace, signal) {
   try {
     return (await request(namespaceURL(namespace) + "/inherits", { signal })).inherits;
   } catch (error) {

@@ -1,12 +1,14 @@
 // Fetches the plan of a rollback, and carries it out. The nodes decide what can be restored, and how.
 
-/** @import {Operation} from "./types.js" */
-import { pages } from "./api.js";
+/** @import {Authored, Entry, Operation} from "./types.js" */
+import { pages, request } from "./api.js";
+import { inheritsOf } from "./layers.js";
 import { Conflict, namespaceURL, readVersions, writeInBatches } from "./secrets.js";
 
 /**
  * @typedef {{key: string, action: string, version?: number, current?: number, compare?: boolean, detail?: string,
  *   op?: Operation}} Step
+ * @typedef {Authored & {key: string, action: string, from: string}} Change
  * @typedef {Awaited<ReturnType<typeof planRollback>>} Plan
  */
 
@@ -16,6 +18,24 @@ async function fetchSteps(namespace, at, signal) {
   const all = await Array.fromAsync(pages(namespaceURL(namespace) + "/rollback", { at }, signal));
   const steps = all.flatMap((page) => page.steps);
   return { ...all[0], steps, asPlanned: JSON.stringify(steps.filter((step) => step.action !== "skip")) };
+}
+
+/** Returns the changes of a namespace since a time, newest first. @param {string} namespace @param {string} since @param {AbortSignal} signal */
+async function changesSince(namespace, since, signal) {
+  /** @type {Entry[]} */
+  const entries = [];
+  let before;
+  do {
+    /** @type {{entries: Entry[], next?: string}} */
+    const page = await request(namespaceURL(namespace) + "/history", { query: { since, before }, signal });
+    entries.push(...page.entries);
+    before = page.next;
+  } while (before);
+  /** @type {Change[]} */
+  const changes = entries.flatMap(({ changes, ...entry }) =>
+    (changes ?? []).map((change) => ({ ...entry, ...change })),
+  );
+  return { byKey: Map.groupBy(changes, (change) => change.key), ofLayers: entries.some((entry) => entry.inherits) };
 }
 
 /**
@@ -44,7 +64,8 @@ export async function planRollback(namespace, at, signal) {
     const { key } = step;
     step.op &&= { ...step.op, value: then.get(key), seen: { namespace, key, position } };
   }
-  return { namespace, at, partial, asPlanned, steps: needed };
+  const [changes, layers] = await Promise.all([changesSince(namespace, at, signal), inheritsOf(namespace, signal)]);
+  return { namespace, at, partial, asPlanned, steps: needed, changes, layers };
 }
 
 /**

@@ -3,7 +3,6 @@
 
 /** @import {Identity, Settings} from "./types.js" */
 import { credentials, hasStatus, request } from "./api.js";
-import { covers } from "./rules.js";
 
 const STORED = "dsv.session";
 
@@ -21,7 +20,9 @@ export const session = { settings: {}, me: null };
 export function may(verb, namespace, key) {
   if (lacksGateway(verb)) return false;
   if (verb !== "audit" && namespace && isProtected(namespace)) return false;
-  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && covers(rule.prefix, namespace, key)) ?? false;
+  const matches = (/** @type {string} */ pattern) => new RegExp(pattern).test(`${namespace}:${key ?? ""}`);
+  const rights = session.me?.rights.filter((right) => right.verbs.includes(verb)) ?? [];
+  return rights.some(({ only, except = [] }) => namespace === undefined || (matches(only) && !except.some(matches)));
 }
 
 /** Reports whether only a gateway serves a verb, while this console uses none. @param {string} verb */
@@ -33,14 +34,16 @@ export function isProtected(namespace) {
   return session.me?.protected?.some((prefix) => !prefix || `${namespace}/`.startsWith(`${prefix}/`)) ?? false;
 }
 
-/** Reports whether one rule gives the caller a verb on all secrets. @param {string} verb */
-export function mayEverywhere(verb) {
-  return session.me?.rules?.some((rule) => rule.verbs.includes(verb) && ["", "/"].includes(rule.prefix)) ?? false;
+/** Returns who has a token, with the rights as the nodes' own code describes them. @param {string} token @param {AbortSignal} [signal] */
+async function identify(token, signal) {
+  const me = await request("/v1/whoami", { token, signal });
+  const { rights } = await request("/ui/ask/rights", { token, signal, body: {} });
+  return { ...me, rights };
 }
 
 /** @param {string} token */
 async function use(token) {
-  session.me = await request("/v1/whoami", { token });
+  session.me = await identify(token);
   credentials.token = token;
 }
 
@@ -78,7 +81,7 @@ export function shareSession() {
 export function joinSession(joined, signal) {
   /** @param {MessageEvent} event */
   async function consider({ data: { offered: token } }) {
-    const me = token && (await request("/v1/whoami", { token, signal }).catch(() => null));
+    const me = token && (await identify(token, signal).catch(() => null));
     if (!me || session.me) return;
     sessionStorage.setItem(STORED, token);
     credentials.token = token;

@@ -10,10 +10,13 @@ const UNITS = [
   ["minute", 60],
 ];
 
-/** Returns the local time in a form that every input and flag reads back. @param {string | number} time */
+/** Returns the local time with its zone, in a form that every input and flag reads back. @param {string | number} time */
 export function dateTime(time) {
   const date = new Date(time);
-  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace("T", " ");
+  const minutesAhead = -date.getTimezoneOffset();
+  const local = new Date(date.getTime() + minutesAhead * 60_000).toISOString().slice(0, 19).replace("T", " ");
+  const offset = new Date(Math.abs(minutesAhead) * 60_000).toISOString().slice(11, 16);
+  return minutesAhead === 0 ? `${local} UTC` : `${local} ${minutesAhead > 0 ? "+" : "-"}${offset}`;
 }
 
 /** @param {string} time */
@@ -36,7 +39,7 @@ export function duration(seconds) {
 export const contains = (text, wanted) => text.toLowerCase().includes(wanted.trim().toLowerCase());
 
 /** A negative count is unknown. @param {number} count */
-export const number = (count) => (count < 0 ? "–" : count.toLocaleString("en"));
+export const number = (count) => (count < 0 ? "?" : count.toLocaleString("en"));
 
 /** @param {number} count @param {string} noun */
 export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
@@ -59,8 +62,11 @@ export function showName(name) {
   }
 }
 
+/** Is showName with colons escaped too, so that readPath takes it for one name. @param {string} name */
+export const showAlone = (name) => showName(name).replaceAll(":", "%3A");
+
 /** @param {{namespace: string, key: string}} path */
-export const showPath = ({ namespace, key }) => `${showName(namespace)}:${showName(key)}`;
+export const showPath = ({ namespace, key }) => `${showAlone(namespace)}:${showName(key)}`;
 
 /** Is the inverse of showName. @param {string} text */
 export function spellNamespace(text) {
@@ -72,6 +78,17 @@ export function spellNamespace(text) {
 
 /** @param {string} text */
 export const spellKey = (text) => spellNamespace(text).replace(/^\./, "%2E");
+
+/**
+ * Returns the stored names for the fields of a namespace and a key. Either may have NS:KEY or NS: instead.
+ * @param {string} namespaceText @param {string} keyText
+ */
+export function readPath(namespaceText, keyText = "") {
+  const split = (/** @type {string} */ text) => /^([^:]*):(.*)$/s.exec(text)?.slice(1);
+  const [namespace, pastedKey] = split(namespaceText) ?? [namespaceText, ""];
+  const [ownNamespace, key] = (!pastedKey.trim() && split(keyText)) || ["", pastedKey.trim() || keyText];
+  return { namespace: spellNamespace(ownNamespace.trim() || namespace).replace(/^\/+|\/+$/g, ""), key: spellKey(key) };
+}
 
 /** Quotes text as one word of a POSIX shell. @param {string} text */
 export const shellWord = (text) => (/^[\w./:@%=,-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`);

@@ -2,11 +2,13 @@
 
 /**
  * @typedef {{authorization_url: string, token_url: string, client_id: string, scopes?: string[]}} Provider
- * @typedef {{cluster?: string, relay?: boolean, end_to_end?: boolean, provider?: Provider}} Settings
+ * @typedef {{cluster?: string, relay?: boolean, end_to_end?: boolean, provider?: Provider, operations?: string[],
+ *   outcomes?: string[]}} Settings
  * @typedef {{name: string, layers: string[], elsewhere?: boolean}} Environment
  * @typedef {{prefix: string, verbs: string[]}} Rule
  * @typedef {{caller: string, name: string, role?: string, roles?: string[], issuer?: string, binding?: string,
- *   bindings?: string[], rules: Rule[], expires: ?string, protected?: string[]}} Identity
+ *   bindings?: string[], rules: Rule[], rights: Right[], expires: ?string, protected?: string[]}} Identity
+ * @typedef {{verbs: string[], only: string, except?: string[]}} Right
  * @typedef {{id: string, name: string, role?: string, roles?: string[], prefixes: string[], verbs: string[],
  *   expires: ?string, end_to_end?: boolean}} Token
  * @typedef {{name: string, rules: Rule[]}} Role
@@ -37,6 +39,9 @@
  *   purged?: boolean, fault?: string, former?: Name}} Name
  * @typedef {Path & {version: number, value: string, json?: boolean, expires?: string, ttl_seconds?: number,
  *   due?: string, labels?: Labels, valid_from?: string, position?: string}} Found
+ * @typedef {{recorded: boolean, inherits: ?string[]}} Inherits
+ * @typedef {Authored & {from: string, before: string, changes: ?{key: string, action: string}[],
+ *   inherits?: Inherits}} Entry
  * @typedef {{valid_from: string, valid_to: ?string}} Interval
  * @typedef {{version: number, state: string, intervals: Interval[], author: string, expires?: string,
  *   due?: string, deleted_at?: string}} Version
@@ -51,9 +56,11 @@
  *   summed?: boolean}} AuditUse
  * @typedef {AuditUse & Partial<Path> & {time: string, operation: string, outcome: string, gateway: string,
  *   address?: string, detail?: string, holders?: string[]}} AuditEvent
+ * @typedef {{id: string, name: string, access: "active" | "expired" | "revoked" | "unknown", created: ?string,
+ *   admin: boolean, made: ?{kind: string, id: string, name: string}[]}} Caller
  * @typedef {{node: string, kind: "ended" | "lost" | "expired" | "changed" | "silent" | "unrecorded" | "moved",
  *   from: ?string, until: ?string}} AuditGap
- * @typedef {{gaps?: AuditGap[], reads_complete?: boolean, silent: ?string[], damaged: ?string[],
+ * @typedef {{gaps?: AuditGap[], complete?: boolean, reads_complete?: boolean, silent: ?string[], damaged: ?string[],
  *   reads_complete_since: ?string}} Coverage
  * @typedef {AuditUse & {replica?: string, state?: string, shared?: boolean, token_ended?: boolean}} AuditReader
  * @typedef {Coverage & Record<"behind" | "current" | "ended" | "uncertain", AuditReader[]> &

@@ -5,6 +5,7 @@
 /** @import {Authored, Labels, Path} from "./types.js" */
 /** @typedef {"good" | "warn" | "bad" | "accent" | "plain"} Tone */
 import { div, fill, h } from "./dom.js";
+import { withManualLinks } from "./manual.js";
 import { address } from "./routes.js";
 import { lacksGateway } from "./session.js";
 import { dateTime, daysUntil, fromNow, number, showName } from "./text.js";
@@ -24,7 +25,7 @@ export const notice = (tone, ...content) => h("div", { class: `notice ${tone}`, 
 export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
 
 /** @param {unknown} error */
-export const failure = (error) => notice("bad", messageOf(error));
+export const failure = (error) => notice("bad", withManualLinks(messageOf(error)));
 
 /** @param {string} namespace @param {Error} refusal */
 export const refusedLayers = (namespace, refusal) =>

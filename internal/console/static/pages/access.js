@@ -4,7 +4,8 @@
 import { pages, request } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
 import { dialogActions, form, input, openDialog } from "../lib/forms.js";
-import { go } from "../lib/routes.js";
+import { readCaller } from "../lib/names.js";
+import { conceal, go } from "../lib/routes.js";
 import { may, session } from "../lib/session.js";
 import { shellWord } from "../lib/text.js";
 import {
@@ -83,24 +84,33 @@ function change(text, ...commands) {
 }
 
 /** @param {Record<string, string>} query @param {AbortSignal} signal */
-async function tokens({ name, after }, signal) {
-  /** @type {{tokens: ?Token[], next: string}} */
-  const { tokens, next } = await request("/v1/tokens", {
-    query: { where: name && `name^=${name}`, after, limit: 50 },
-    signal,
-  });
+async function tokens({ name = "", after }, signal) {
+  const { tokens, next } = await findTokens(readCaller(name), after, signal);
   const search = input({
     type: "search",
     value: name,
-    placeholder: "Name begins with…",
+    placeholder: "Name begins with…, or id",
     "aria-label": "Name begins with",
   });
   return [
-    form(() => go("access", { name: search.value }), search),
-    tokens?.length ? table(["Name", "Rights", "Expires", ""], tokens, tokenCells) : muted("No token matches."),
+    form(() => go("access", { name: conceal(readCaller(search.value)) }), search),
+    tokens?.length
+      ? table(["Name", "Rights", "Expires", ""], tokens, tokenCells)
+      : muted("No token matches. Revoked tokens, child tokens and logins are not listed."),
     next && div("actions end", link("Next tokens", "access", { name, after: next }, "button")),
     command("dsvctl token create --name NAME --prefix NAMESPACE --verb read,list --ttl 30d --out FILE"),
   ];
+}
+
+/**
+ * @param {string} wanted is "token:ID", or the beginning of a name @param {string} after @param {AbortSignal} signal
+ * @returns {Promise<{tokens: ?Token[], next?: string}>}
+ */
+async function findTokens(wanted, after, signal) {
+  if (!wanted.startsWith("token:"))
+    return request("/v1/tokens", { query: { where: wanted && `name^=${wanted}`, after, limit: 50 }, signal });
+  const all = await Array.fromAsync(pages("/v1/tokens", {}, signal));
+  return { tokens: all.flatMap((page) => page.tokens ?? []).filter(({ id }) => wanted === `token:${id}`) };
 }
 
 /** @param {Token} token */

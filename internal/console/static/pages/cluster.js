@@ -2,8 +2,9 @@
 
 /** @import {Finding, Member, Status, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
-import { request } from "../lib/api.js";
+import { Problem, request } from "../lib/api.js";
 import { div, h, refill } from "../lib/dom.js";
+import { withManualLinks } from "../lib/manual.js";
 import { may, session } from "../lib/session.js";
 import { dateTime, number } from "../lib/text.js";
 import { badge, card, command, expiry, heading, messageOf, muted, needs, notice, table, when } from "../lib/widgets.js";
@@ -35,11 +36,14 @@ export function clusterPage({ signal }) {
   const body = div("stack", summary, findings, picture, nodes, div("columns", certificates, backups));
   /** @type {LastContact | undefined} */
   let last;
+  /** The newest error that a node has answered with. It may give advice, so a mere timeout does not replace it. */
+  let refusal = "";
 
   /** @param {Status} status */
   function show(status) {
     status.members.sort((a, b) => a.node.localeCompare(b.node, "en", { numeric: true }));
     last = { status, time: Date.now() };
+    refusal = "";
     body.classList.remove("stale");
     const [state, tone] = describe(status.state);
     const answering = `${status.reachable} of ${status.members.length} nodes answer, as ${status.node} sees it.`;
@@ -47,7 +51,7 @@ export function clusterPage({ signal }) {
     refill(summary, heading("Cluster", answering, div(`state dot ${tone}`, state)));
     refill(findings, findingsCard(status));
     refill(picture, div("card", quorumPicture(status)));
-    refill(nodes, [card("Nodes", nodeTable(status.members)), status.domains && domainsCard(status.domains)]);
+    refill(nodes, [card("Nodes", nodeTable(status)), status.domains && domainsCard(status.domains)]);
     refill(certificates, card("Certificates", certificateTable(status)));
     refill(backups, card("Backups", backupTable(status)));
   }
@@ -55,7 +59,9 @@ export function clusterPage({ signal }) {
   /** @param {unknown} error */
   function showLost(error) {
     body.classList.add("stale");
-    refill(contact, lostContact(error, last));
+    if (error instanceof Problem && error.code && error.code !== "unreachable") refusal = error.message;
+    refill(summary, heading("Cluster", "", div("state dot warn", "Unknown")));
+    refill(contact, lostContact(messageOf(error), refusal, last));
   }
 
   async function poll() {
@@ -74,13 +80,14 @@ export function clusterPage({ signal }) {
 
 /** @typedef {{status: Status, time: number}} LastContact */
 
-/** @param {unknown} error @param {LastContact} [last] */
-function lostContact(error, last) {
+/** @param {string} reason @param {string} refusal @param {LastContact} [last] */
+function lostContact(reason, refusal, last) {
   const others = session.settings.relay ? [] : (last?.status.members.filter((m) => m.node !== last.status.node) ?? []);
   return notice(
     "bad",
     h("strong", {}, "Lost contact. "),
-    messageOf(error),
+    withManualLinks(reason),
+    refusal && refusal !== reason && h("p", {}, "The last answer was: ", withManualLinks(refusal)),
     last && h("p", {}, `This is the state as of ${dateTime(last.time)}. The page keeps trying.`),
     others.length > 0 &&
       div(
@@ -107,15 +114,15 @@ function findingRow(cause, all) {
     badge(...describe(cause.severity)),
     div(
       "titles",
-      h("strong", {}, cause.text),
+      h("strong", {}, withManualLinks(cause.text)),
       effects.map((f) => muted(`Effect: ${f.text}`)),
-      muted(cause.since && `Since ${dateTime(cause.since)}. `, cause.next, " See ", h("code", {}, cause.runbook)),
+      muted(cause.since && `Since ${dateTime(cause.since)}. `, cause.next, " See ", withManualLinks(cause.runbook)),
     ),
   );
 }
 
-/** @param {Member[]} members */
-function nodeTable(members) {
+/** Without the log, nobody knows where it ends. @param {Status} status */
+function nodeTable({ members, log }) {
   return table(
     ["Node", "State", "Address", "Lag", "Free disk", "Software", "May be stopped"],
     members,
@@ -123,10 +130,16 @@ function nodeTable(members) {
       h("strong", {}, m.node),
       badge(...condition(m)),
       h("code", {}, m.addr),
-      number(m.lag),
+      log.available && m.shards >= 0 ? number(m.lag) : "?",
       freeDisk(m),
       m.software,
-      m.must_run?.length ? h("abbr", { title: m.must_run.join("\n") }, "no") : "yes",
+      m.must_run?.length
+        ? div(
+            "titles",
+            "no",
+            m.must_run.map((reason) => muted(reason)),
+          )
+        : "yes",
     ],
     Infinity,
   );
@@ -135,7 +148,8 @@ function nodeTable(members) {
 /** @param {Member} member */
 function freeDisk({ disk_free_bytes: free, disk_floor_bytes: floor }) {
   const inMemory = free === 0 && floor === 0;
-  return free < 0 || inMemory ? "–" : `${(free / 2 ** 30).toFixed(1)} GiB`;
+  if (free < 0) return "?";
+  return inMemory ? "–" : `${(free / 2 ** 30).toFixed(1)} GiB`;
 }
 
 /** Has one row for the certificates that expire on the same day. @param {Status} status */
@@ -159,6 +173,7 @@ function certificateTable({ certificates = [] }) {
       ],
       Infinity,
     ),
+    muted("These are the certificates of the node that answered, and of the peers that it has recently talked to."),
     command("dsvctl certs renew --dir DIR --push"),
   ];
 }
@@ -172,6 +187,7 @@ function backupTable({ backup, members, k }) {
       : muted(`Too few backups are known to restore the cluster. That needs backups of ${k} nodes.`),
     backedUp.length > 0 &&
       table(["Node", "Newest backup"], backedUp, (m) => [m.node, m.last_backup && when(m.last_backup)], Infinity),
+    backedUp.length > 0 && muted("The nodes cannot see whether the files still exist."),
     command("dsvctl backup NODE --out DIR --cluster cluster.yaml"),
   ];
 }

@@ -6,9 +6,10 @@ import { environmentsAround, environmentsByParent } from "../lib/environments.js
 import { form, namespaceChoices, namespaceInput, submit } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
 import { listWithEnvironments, ownLayer, projectEnvironments, recordedEnvironments } from "../lib/layers.js";
+import { addressableNamespace } from "../lib/names.js";
 import { go } from "../lib/routes.js";
 import { may } from "../lib/session.js";
-import { plural, showName, spellNamespace } from "../lib/text.js";
+import { plural, readPath, showName } from "../lib/text.js";
 import { badge, deferred, emptyState, heading, link, muted, needs, table } from "../lib/widgets.js";
 import { grid } from "./grid.js";
 
@@ -58,14 +59,17 @@ export function comparePage({ query: { namespaces = "", left, right, around }, s
 
 /** @param {string[]} chosen @param {AbortSignal} signal */
 function chooser(chosen, signal) {
-  const choose = (/** @type {string[]} */ list) => go("compare", { namespaces: list.join(",") });
+  /** @param {string[]} list */
+  async function choose(list) {
+    go("compare", { namespaces: (await Promise.all(list.map(addressableNamespace))).join(",") });
+  }
   const box = namespaceInput();
   box.ariaLabel = "Add a namespace";
   box.placeholder = "Add a namespace";
   function add() {
     if (chosen.length === MAX_COLUMNS)
       throw new Error(`The grid has up to ${MAX_COLUMNS} namespaces. Remove one first.`);
-    choose([...chosen, spellNamespace(box.value)]);
+    return choose([...chosen, readPath(box.value).namespace]);
   }
   const chips = chosen.map((namespace) => {
     const remove = () => choose(chosen.filter((other) => other !== namespace));

@@ -1,21 +1,25 @@
-// All secrets that expire or are due, the most urgent first.
+// The secrets and tokens that expire or are due, the most urgent first.
 
-/** @import {Name, Visit} from "../lib/types.js" */
+/** @import {Name, Token, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
+import { pages } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
 import { address } from "../lib/routes.js";
 import { listNamespaces, listSecrets } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { daysUntil, number, showPath } from "../lib/text.js";
+import { leftOut } from "../lib/verdicts.js";
 import {
   badge,
+  card,
   deferred,
-  emptyState,
   expiry,
   heading,
   labelList,
+  link,
   muted,
   needs,
+  notice,
   secretLink,
   table,
 } from "../lib/widgets.js";
@@ -38,24 +42,42 @@ export function expiringPage({ query, signal }) {
       days === "all" ? "All" : `${days} days`,
     ),
   );
+  const by = chosen === "all" ? END_OF_TIME : new Date(Date.now() + Number(chosen) * 86_400_000).toISOString();
+  const period = chosen === "all" ? "" : ` within ${chosen} days`;
   return [
     heading("Expiring", "After an expiry, reads fail. A due date is only a reminder.", div("segments", choices)),
-    div("card", may("list") ? deferred(() => expiring(chosen, signal)) : needs("list")),
+    card("Secrets", may("list") ? deferred(() => secrets(by, period, signal)) : needs("list")),
+    card("Tokens", may("observe") ? deferred(() => tokens(by, period, signal)) : needs("observe")),
+    muted("The certificates of the nodes are under ", link("Cluster", "cluster"), "."),
   ];
 }
 
-/** @param {string} days @param {AbortSignal} signal */
-async function expiring(days, signal) {
-  const by = days === "all" ? END_OF_TIME : new Date(Date.now() + Number(days) * 86_400_000).toISOString();
-  const names = await listExpiring(by, signal);
-  const scope = "This covers all secrets that you may list.";
+/** @param {string} by @param {string} period @param {AbortSignal} signal */
+async function tokens(by, period, signal) {
+  const all = await Array.fromAsync(pages("/v1/tokens", { where: `expires<=${by}` }, signal));
+  /** @type {(Token & {expires: string})[]} */
+  const found = all.flatMap((page) => page.tokens ?? []).filter((token) => token.expires);
+  if (found.length === 0) return muted(`No token expires${period}.`);
+  found.sort((a, b) => Date.parse(a.expires) - Date.parse(b.expires));
+  return table(["Token", "Expires"], found, ({ id, name, expires }) => [
+    div("chips", link(name, "access", { name: id }), muted(id)),
+    expiry(expires),
+  ]);
+}
+
+/** @param {string} by @param {string} period @param {AbortSignal} signal */
+async function secrets(by, period, signal) {
+  const [names, omitted] = await Promise.all([listExpiring(by, signal), leftOut(["list"], { below: true }, signal)]);
+  const caveats = omitted.map((text) => notice("warn", text));
+  const isWhole = omitted.length === 0;
   if (names.length === 0)
-    return emptyState(`Nothing expires or is due${days === "all" ? "" : ` within ${days} days`}`, scope);
+    return [caveats, muted(`No secret${isWhole ? "" : " that you can see here"} expires or is due${period}.`)];
   const totals = [...Map.groupBy(names, stateOf)].map(([state, group]) =>
     badge(`${number(group.length)} ${state}`, TONES[state]),
   );
   return [
-    div("heading", div("chips", totals), muted(scope)),
+    caveats,
+    div("heading", div("chips", totals), isWhole && muted("This covers all secrets.")),
     table(["Secret", "State", "Expires", "Due", "Labels", ""], names, (name) => [
       secretLink(name, showPath(name)),
       badge(stateOf(name), TONES[stateOf(name)]),

@@ -1,15 +1,17 @@
-// What a leaked token or login has read or written, and which of it needs a new value.
+// What a leaked token or login has read, written or made, and which secrets need a new value. The verdicts are dsvctl's.
 
-/** @import {AuditUse, Path, Visit} from "../lib/types.js" */
-import { request } from "../lib/api.js";
-import { readCaller } from "../lib/callers.js";
-import { div, fill, h } from "../lib/dom.js";
+/** @import {AuditUse, Caller, Coverage, Path, Visit} from "../lib/types.js" */
+import { div, h } from "../lib/dom.js";
 import { field, form, input, submit, timeField } from "../lib/forms.js";
+import { addressableCaller, readCaller } from "../lib/names.js";
+import { parseTime } from "../lib/parse.js";
 import { go } from "../lib/routes.js";
-import { may, mayEverywhere } from "../lib/session.js";
-import { dateTime, number, shellWord, showName, showPath } from "../lib/text.js";
+import { may } from "../lib/session.js";
+import { dateTime, number, shellWord, showName, showPath, someOf } from "../lib/text.js";
+import { ask, leftOut } from "../lib/verdicts.js";
 import {
   badge,
+  button,
   card,
   command,
   deferred,
@@ -23,160 +25,208 @@ import {
   table,
   when,
 } from "../lib/widgets.js";
-import { callerOf, coverageNotice } from "./audit.js";
+import { callerBadge, completeness, coverageNotice, markOf, namesakes } from "./audit.js";
 import { editButton } from "./editor.js";
 
-/** A node may search a large log for five minutes. */
-const PATIENCE_MS = 310_000;
-
-/** @typedef {AuditUse & Partial<Path> & {state?: string, moved_to?: string, written?: string}} Read */
+/**
+ * @typedef {AuditUse & Partial<Path> & {state?: string, moved_to?: string, written?: string, may_be_current: boolean,
+ *   replaced?: boolean, live?: number, kept?: string[], unread?: string}} Exposed
+ * @typedef {{caller: Caller, exposed: Exposed[], coverage: Coverage}} Leak
+ * @typedef {Visit & {omitted: string[], suffix: string}} Context The suffix tells apart the cards of several callers.
+ */
 
 /** @param {Visit} visit */
-export function exposedPage({ query, signal }) {
+export function exposedPage(visit) {
+  const { query } = visit;
   const top = heading("After a leak", "What a token or login has read or written, and what needs a new value.");
   if (!may("audit")) return [top, div("card", needs("audit"))];
   const caller = input({ value: query.caller, required: true, placeholder: "name, id, or a leaked DSV token" });
   const since = timeField("Since (optional)", "past", query.since);
-  const result = div("stack", query.caller && deferred(() => exposure(readCaller(query.caller), query.since, signal)));
-  const ask = async () => {
-    const asked = { caller: readCaller(caller.value), since: await since.read() };
-    const answer = await readsOf(asked.caller, asked.since, signal);
-    // Text that names no caller may be a leaked value, which must stay out of the browser's history.
-    if (showsCaller(answer.reads ?? [], asked.caller)) go("exposed", asked);
-    else fill(result, await exposure(asked.caller, asked.since, signal, answer));
-  };
+  const show = async () => go("exposed", { caller: await addressableCaller(caller.value), since: await since.read() });
   return [
     top,
     div(
       "card",
-      form(ask, div("fields", field("Caller", caller), since.element, submit("Show reads"))),
+      form(show, div("fields", field("Caller", caller), since.element, submit("Show reads"))),
       muted("If you paste a DSV token, only its id is sent. Child tokens count as their parent."),
     ),
-    result,
+    query.caller && deferred(() => report(visit)),
   ];
 }
 
-/** @param {string} caller @param {string | undefined} since @param {AbortSignal} signal */
-function readsOf(caller, since, signal) {
-  return request("/v1/audit/reads", { query: { caller, since, by: "exposure" }, signal, timeoutMs: PATIENCE_MS });
-}
-
-/** @param {Read[]} reads @param {string} caller */
-const showsCaller = (reads, caller) => reads.some((read) => read.caller === caller || read.caller_name === caller);
-
-/** @param {string} caller @param {string | undefined} since @param {AbortSignal} signal @param {any} [answer] */
-async function exposure(caller, since, signal, answer) {
-  answer ??= await readsOf(caller, since, signal);
-  /** @type {Read[]} */
-  const reads = answer.reads ?? [];
-  const current = reads.filter(mayBeCurrent);
-  const past = reads.filter((read) => !mayBeCurrent(read));
+/** @param {Visit} visit */
+async function report(visit) {
+  const { query, signal } = visit;
+  const since = query.since ? await parseTime("Since", query.since, "past") : undefined;
+  /** @type {[{leaks: Leak[]}, string[]]} */
+  const [{ leaks }, omitted] = await Promise.all([
+    ask("leaks", { caller: readCaller(query.caller), since, compare: Boolean(query.compare) }, signal),
+    leftOut(["audit"], { below: true }, signal),
+  ]);
   const caveats = [
-    coverageNotice(answer),
-    !mayEverywhere("audit") && notice("warn", "You may audit only some secrets. The others are left out."),
+    omitted.map((text) => notice("warn", text)),
+    since && notice("warn", `What was read or written before ${dateTime(since)} is left out.`),
   ];
-  const footer = h(
-    "p",
-    { class: "muted" },
-    answer.reads_complete_since && `Every read since ${dateTime(answer.reads_complete_since)} is on record. `,
-    "Look for deletes and unknown addresses in ",
-    showsCaller(reads, caller)
-      ? link("all events of this caller", "audit", { caller, since })
-      : link("the audit log", "audit", { since }),
-    ".",
-  );
-  if (reads.length === 0)
-    return [
-      caveats,
-      div(
-        "card",
-        emptyState(
-          "No read is on record",
-          "No write is on record either. Check the name, because a mistyped one gives the same result.",
-        ),
-      ),
-      card(
-        "Has a value leaked?",
-        muted("To learn which secrets have it, run this and paste it there:"),
-        command("dsvctl scan -r /: -"),
-      ),
-      footer,
-    ];
-  const commands = revocations(await withoutRevoked(reads, signal));
+  if (leaks.length === 0) return [caveats, unknownCaller()];
   return [
     caveats,
-    commands.length === 0
-      ? muted("This token is revoked already.")
-      : card(
-          "End its access first",
-          muted("Otherwise it reads the new values too. If that has not been done yet, ask an administrator to run:"),
-          commands.map(command),
-        ),
-    current.length > 0 && card("Needs a new value", readTable(current, signal)),
-    past.length > 0 &&
-      card(
-        "May still be live",
-        muted("These versions are no longer current, but a rollback or a copy may have stored the same value again."),
-        readTable(past, signal),
-      ),
-    card(
-      "Find every copy",
-      muted("This page does not compare values. To list each secret and field that still has one of them, run:"),
-      command(`dsvctl audit exposed ${shellWord(caller)} --compare${since ? ` --since ${shellWord(since)}` : ""}`),
+    namesakes(
+      leaks.map((leak) => leak.caller),
+      "exposed",
+      query,
     ),
-    footer,
+    leaks.map((leak) => {
+      const suffix = leaks.length > 1 ? ` (${leak.caller.id})` : "";
+      return leakCards(leak, { ...visit, omitted, suffix });
+    }),
   ];
 }
 
-/** Is also true for a version that an undelete would bring back, and for one of unknown state. @param {Read} read */
-const mayBeCurrent = ({ state }) => state !== "past" && state !== "destroyed";
-
-/** Leaves out the reads of tokens that are known to be revoked. @param {Read[]} reads @param {AbortSignal} signal */
-async function withoutRevoked(reads, signal) {
-  if (!may("observe")) return reads;
-  const revoked = new Set();
-  for (const [caller, name] of new Map(reads.map((read) => [read.caller, read.caller_name]))) {
-    if (!caller?.startsWith("token:") || !name) continue;
-    /** @type {?{tokens: ?{id: string}[], next?: string}} */
-    const page = await request("/v1/tokens", { query: { where: `name=${name}` }, signal }).catch(() => null);
-    if (page && !page.next && !page.tokens?.some(({ id }) => caller === `token:${id}`)) revoked.add(caller);
-  }
-  return reads.filter((read) => !revoked.has(read.caller));
+function unknownCaller() {
+  return [
+    div(
+      "card",
+      emptyState(
+        "No such caller is known",
+        "Check the name. This covers the audit log as far as it goes back and you may see it.",
+      ),
+    ),
+    card(
+      "Has a value leaked?",
+      muted("To learn which secrets have it, run this and paste it there:"),
+      command("dsvctl scan -r /: -"),
+    ),
+  ];
 }
 
-/** @param {Read[]} reads */
-function revocations(reads) {
-  const lines = reads.map(({ caller = "", caller_name: name = "NAME" }) =>
-    caller.startsWith("token:")
-      ? `dsvctl token revoke ${shellWord(caller.slice("token:".length))}`
-      : `dsvctl access logout --issuer ISSUER --name ${shellWord(name)}`,
+/** @param {Leak} leak @param {Context} context */
+function leakCards({ caller, exposed, coverage }, context) {
+  const { query, omitted, suffix } = context;
+  const open = exposed.filter((one) => !one.replaced);
+  const replaced = exposed.filter((one) => one.replaced);
+  const subject = caller.id || caller.name;
+  const sinceFlag = query.since ? ` --since ${shellWord(query.since)}` : "";
+  return [
+    coverageNotice(coverage, "Only the node that served a write records it, so values that it wrote may be missing."),
+    accessCard(caller, suffix),
+    madeCard(caller, suffix),
+    exposed.length === 0 && div("card", nothingExposed(coverage, omitted)),
+    open.length > 0 && card("Needs a new value" + suffix, comparer(open, query), exposedTable(open, context)),
+    replaced.length > 0 &&
+      card(
+        "Replaced in DSV" + suffix,
+        muted("These secrets have another value now. The old one works until you revoke it where it is accepted."),
+        exposedTable(replaced, context),
+      ),
+    exposed.length > 0 &&
+      card(
+        "Find every copy" + suffix,
+        muted("Other secrets may have the same values. To list each secret and field that has one of them, run:"),
+        command(`dsvctl audit exposed ${shellWord(subject)} --compare${sinceFlag}`),
+      ),
+    h(
+      "p",
+      { class: "muted" },
+      completeness(coverage, omitted),
+      " Look for deletes and unknown addresses in ",
+      link("all events of this caller", "audit", { caller: subject, since: query.since }),
+      ".",
+    ),
+  ];
+}
+
+/** @param {Coverage} coverage @param {string[]} omitted */
+function nothingExposed({ complete }, omitted) {
+  return complete && omitted.length === 0
+    ? emptyState("No read or write of a value is on record", "It may still have listed, changed or deleted something.")
+    : emptyState("What it has read or written is not known", "The records that you can see show none.");
+}
+
+/** @param {Caller} caller @param {string} suffix */
+function accessCard(caller, suffix) {
+  const { id, name, access } = caller;
+  if (access === "revoked" || access === "expired")
+    return card("Its access has ended" + suffix, callerBadge(caller), muted("It reads none of the new values."));
+  const isToken = !id || id.startsWith("token:");
+  return card(
+    "End its access first" + suffix,
+    callerBadge(caller),
+    muted(
+      access === "active" ? "It still works, and would read the new values too." : "It may still work.",
+      " Ask an administrator to run:",
+    ),
+    command(
+      isToken
+        ? `dsvctl token revoke ${shellWord(id.slice("token:".length) || name)}`
+        : `dsvctl access logout --issuer ISSUER --name ${shellWord(name || "NAME")}`,
+    ),
   );
-  return [...new Set(lines)];
 }
 
-/** @param {Read[]} reads @param {AbortSignal} signal */
-function readTable(reads, signal) {
-  return table(["Secret", "Version", "Reads", "Last", "Caller", ""], reads, (read) => {
-    const { version = 0, state = "unknown" } = read;
-    const asRead = { namespace: read.namespace ?? "", key: read.key ?? "" };
-    const [namespace, key] = read.moved_to?.split(":") ?? [asRead.namespace, asRead.key];
-    const name = { namespace, key, version, deleted: state !== "current" };
-    const isOneSecret = key !== "" && !read.summed;
-    const knowsWhatToReplace = version > 0 || may("read", namespace, key);
-    const replaceable = isOneSecret && knowsWhatToReplace && ["current", "deleted", "expired"].includes(state);
+/** @param {Caller} caller @param {string} suffix */
+function madeCard({ id, name, admin, made }, suffix) {
+  if (made?.length === 0 && !admin) return null;
+  const events = link("its changes of access", "audit", { caller: id || name, operation: "admin" });
+  const title = "What it has made" + suffix;
+  if (!made) return card(title, muted("This is not known. If it is an admin token, see ", events, "."));
+  return card(
+    title,
+    made.length > 0 && [
+      notice("warn", "It has created or last changed these. They outlast its revocation, so check each of them."),
+      table(["Kind", "Name", ""], made, ({ kind, id, name }) => [
+        kind,
+        h("bdi", {}, name),
+        kind === "token" && link("Reads", "exposed", { caller: `token:${id}` }, "button small"),
+      ]),
+    ],
+    muted("What was revoked, deleted or changed again since is left out: see ", events, "."),
+  );
+}
+
+/** Offers the comparison without which no secret counts as replaced. @param {Exposed[]} open @param {Visit["query"]} query */
+function comparer(open, query) {
+  if (query.compare || open.every((one) => one.may_be_current)) return null;
+  return div(
+    "heading",
+    muted("A newer version can have the same value, so a secret stays here until its values are compared."),
+    may("read") && button("Read and compare values", () => go("exposed", { ...query, compare: true })),
+  );
+}
+
+/** @param {Exposed} exposed */
+function comparison({ may_be_current: mayBeCurrent, replaced, live, kept = [], unread }) {
+  if (mayBeCurrent) return null;
+  if (replaced) return `replaced by v${live}`;
+  if (kept.length === 0) return unread ? `not compared: ${unread}` : "not compared";
+  return kept[0] === "" ? `v${live} has the same value` : `v${live} has the same ${someOf(kept)}`;
+}
+
+/** @param {Exposed[]} rows @param {Context} context */
+function exposedTable(rows, { query, signal }) {
+  const saved = () => go("exposed", { ...query, compare: may("read") });
+  return table(["Secret", "Version", "Reads", "Last", ""], rows, (row) => {
+    const { version = 0, state = "unknown" } = row;
+    const asRead = { namespace: row.namespace ?? "", key: row.key ?? "" };
+    const [namespace, key] = row.moved_to?.split(":") ?? [asRead.namespace, asRead.key];
+    const isOneSecret = key !== "" && !row.summed;
+    const deleted = ["deleted", "expired"].includes(state);
+    const name = { namespace, key, version: row.live ?? version, deleted };
+    const knowsWhatToReplace = name.version > 0 || may("read", namespace, key);
+    const replaceable = isOneSecret && knowsWhatToReplace && (deleted || state === "current" || row.kept !== undefined);
     return [
       isOneSecret ? secretLink(name, showPath(name)) : `Any secret${namespace && ` of ${showName(namespace)}`}`,
       div(
         "chips",
         version > 0 && `v${version}`,
-        badge(state, mayBeCurrent(read) ? "bad" : "warn"),
-        read.written && muted("written by it"),
-        read.moved_to && muted(`${read.written ? "written" : "read"} as ${showPath(asRead)}`),
+        badge(state, row.may_be_current ? "bad" : "warn"),
+        markOf(row),
+        muted(comparison(row)),
+        row.written && muted("written by it"),
+        row.moved_to && muted(`${row.written ? "written" : "read"} as ${showPath(asRead)}`),
       ),
-      read.count > 0 || read.written ? number(read.count) : muted("only compared, or failed"),
-      when(read.last),
-      callerOf(read),
-      div("tools", replaceable && editButton(name, showPath(name), signal)),
+      row.count > 0 || row.written ? number(row.count) : muted("only compared, or failed"),
+      when(row.last),
+      div("tools", replaceable && editButton(name, showPath(name), signal, saved)),
     ];
   });
 }

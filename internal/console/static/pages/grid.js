@@ -5,9 +5,11 @@
 import { div, fill, h } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
 import { ownLayer, secretsThrough } from "../lib/layers.js";
+import { mentions } from "../lib/search.js";
 import { MAX_BATCH, isLive, limitsOf, readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { contains, number, showName, showPath } from "../lib/text.js";
+import { number, showName, showPath } from "../lib/text.js";
+import { leftOut } from "../lib/verdicts.js";
 import {
   badge,
   button,
@@ -16,6 +18,7 @@ import {
   link,
   lockBadge,
   muted,
+  notice,
   refusedLayers,
   secretLink,
   table,
@@ -29,34 +32,45 @@ import { inlineViewer } from "./value.js";
  * One namespace, with its deleted secrets too. If it is the last layer of an environment, it also has the secrets that
  * the other layers give.
  * @typedef {{namespace: string, names: Map<string, Name>, environment?: Environment, locked?: boolean,
- *   refusal?: Error}} Column
+ *   refusal?: Error, omitted: string[]}} Column
  */
-/** Equal values have the same letter, by namespace. @typedef {{key: string, letters: Map<string, string>}} Row */
+/**
+ * Equal values have the same letter, by namespace. Those that the caller may read get one when the row is read.
+ * @typedef {{key: string, letters: Map<string, string>, isRead?: boolean}} Row
+ */
 
 /** @type {Record<string, Tone>} */
-const TONES = { missing: "bad", shared: "warn", different: "plain", present: "plain" };
+const TONES = { missing: "bad", shared: "warn", different: "plain", present: "plain", unknown: "warn" };
 
 /** @param {string[]} namespaces @param {Environment[]} environments @param {AbortSignal} signal */
 export async function grid(namespaces, environments, signal) {
   let { columns, rows } = await loadGrid(namespaces, environments, signal);
-  const refusals = () => columns.map(({ namespace, refusal }) => refusal && refusedLayers(namespace, refusal));
+  const refusals = () =>
+    columns.map(({ namespace, refusal, omitted }) => [
+      refusal && refusedLayers(namespace, refusal),
+      omitted.map((text) => notice("warn", text)),
+    ]);
   if (rows.length === 0)
     return [refusals(), emptyState("No secrets that you may list", "Check the names of the namespaces.")];
-  const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: show });
+  const filter = input({ type: "search", placeholder: "Filter by key", "aria-label": "Filter", oninput: update });
   const onlyDifferences = input({ type: "checkbox", onchange: show });
   const onlyShared = input({ type: "checkbox", onchange: show });
   const sharedFilter = h("label", { hidden: true }, onlyShared, "Only shared");
   const totals = h("div", { class: "chips", role: "status" });
   const fillers = div("actions");
   const body = h("div", { class: "stack grid", tabindex: -1 });
-  const filtered = () => rows.filter((row) => contains(showName(row.key), filter.value));
+  const problem = div("stack");
+  const isWanted = (/** @type {Row} */ { key }) =>
+    namespaces.some((namespace) => mentions({ namespace, key }, filter.value));
+  const filtered = () => rows.filter(isWanted);
+  /** Once the person has asked for it, each row that the filter finds is compared, and again after each save. */
+  let comparing = false;
+  const resultsOf = (/** @type {Row} */ row) => judge(row, columns, comparing);
+  const isOpen = (/** @type {Row} */ row) => comparing && !isCompared(row, columns);
 
   function show() {
     const found = filtered();
-    const results = Map.groupBy(
-      found.flatMap((row) => resultsOf(row, columns)),
-      (result) => result,
-    );
+    const results = Map.groupBy(found.flatMap(resultsOf), (result) => result);
     fill(
       totals,
       [...results].map(([result, group]) => badge(`${number(group.length)} ${result}`, TONES[result])),
@@ -71,9 +85,15 @@ export async function grid(namespaces, environments, signal) {
       ),
     );
     const shown = found
-      .filter((row) => !onlyDifferences.checked || differs(row, columns))
-      .filter((row) => !onlyShared.checked || isShared(row));
-    fill(body, refusals(), table(["Key", ...namespaces.map(showName), "Result"], shown, cells));
+      .filter((row) => !onlyDifferences.checked || differs(row, columns) || resultsOf(row).includes("unknown"))
+      .filter((row) => !onlyShared.checked || isShared(row) || isOpen(row));
+    fill(
+      body,
+      refusals(),
+      onlyDifferences.checked && !comparing && muted("The values are not compared, so only missing keys count."),
+      table(["Key", ...namespaces.map(showName), "Result"], shown, cells),
+      shown.length === 0 && muted(filter.value.trim() ? "No key under this filter matches." : "No key matches."),
+    );
     const heads = body.querySelectorAll("th");
     for (const [i, { namespace, environment, locked }] of columns.entries()) {
       const title = link(environment?.name ?? showName(namespace), "secrets", { namespace }, "name");
@@ -84,10 +104,25 @@ export async function grid(namespaces, environments, signal) {
   function refresh() {
     async function load() {
       ({ columns, rows } = await loadGrid(namespaces, environments, signal));
-      show();
+      await update();
       body.focus({ preventScroll: true });
     }
     return whileBusy(body, load, (error) => body.prepend(failure(error)));
+  }
+
+  /** Shows the rows, and compares those that are not compared yet. A row that fails stays "unknown". */
+  function update() {
+    show();
+    fill(problem);
+    return whileBusy(problem, compareWanted, (error) => fill(problem, failure(error)));
+  }
+
+  async function compareWanted() {
+    const next = () => filtered().filter((row) => comparing && !row.isRead);
+    for (let due = next(); due.length > 0; due = next()) {
+      await compareValues(due.slice(0, MAX_BATCH), columns, signal);
+      show();
+    }
   }
 
   /** @param {Column} target @param {string[]} keys */
@@ -104,7 +139,7 @@ export async function grid(namespaces, environments, signal) {
       ...columns.map((column) => cell(row, column)),
       div(
         "chips",
-        resultsOf(row, columns).map((result) => badge(result, TONES[result])),
+        resultsOf(row).map((result) => badge(result, TONES[result])),
       ),
     ];
   }
@@ -153,20 +188,18 @@ export async function grid(namespaces, environments, signal) {
     return div("cell gap", state, may("create", namespace, key) && adder);
   }
 
-  async function compare() {
-    const found = filtered();
-    for (let at = 0; at < found.length; at += MAX_BATCH) {
-      await compareValues(found.slice(at, at + MAX_BATCH), columns, signal);
-      show();
-    }
+  function compare() {
+    comparing = true;
     legend.hidden = false;
     sharedFilter.hidden = false;
+    return rows.some((row) => row.isRead) ? refresh() : update();
   }
 
   const legend = h(
     "p",
     { class: "muted", hidden: true },
-    "In each row, equal values have the same letter. A shared value that leaks from one environment works in the other too.",
+    "In each row, equal values have the same letter. A shared value that leaks from one environment works in the other too. " +
+      "Only whole values are compared, so values that differ may still share a field.",
   );
   const comparable = namespaces.filter((namespace) => may("read", namespace)).length > 1;
   show();
@@ -180,6 +213,7 @@ export async function grid(namespaces, environments, signal) {
     ),
     div("heading", totals, fillers),
     legend,
+    problem,
     body,
   ];
 }
@@ -192,9 +226,10 @@ async function loadGrid(namespaces, environments, signal) {
   /** @param {string} namespace @returns {Promise<Column>} */
   async function loadColumn(namespace) {
     const environment = environments.find((other) => ownLayer(other) === namespace);
-    if (!may("list", namespace)) return { namespace, environment, names: new Map() };
+    const omitted = await leftOut(["list"], { namespace }, signal);
+    if (!may("list", namespace)) return { namespace, environment, omitted, names: new Map() };
     const [{ names, refusal }, limits] = await Promise.all([secretsThrough(namespace, signal), limitsOf(namespace)]);
-    return { namespace, environment, names, refusal, locked: limits.no_destroy };
+    return { namespace, environment, omitted, names, refusal, locked: limits.no_destroy };
   }
   const columns = await Promise.all(namespaces.map(loadColumn));
   const names = columns.flatMap((column) => [...column.names.values()]);
@@ -216,11 +251,23 @@ const differs = (row, columns) => isMissing(row, columns) || new Set(row.letters
 /** @param {Row} row */
 const isShared = ({ letters }) => new Set(letters.values()).size < letters.size;
 
-/** A key can be missing in one namespace, and shared by two others. @param {Row} row @param {Column[]} columns */
-function resultsOf(row, columns) {
+/** Reports whether each value of a row was compared with the others. @param {Row} row @param {Column[]} columns */
+function isCompared({ key, letters }, columns) {
+  const values = columns.filter(({ names }) => isLive(names.get(key))).length;
+  return values < 2 || letters.size === values;
+}
+
+/**
+ * A key can be missing in one namespace, and shared by two others. It is unknown if a column is hidden, or if a value
+ * that should have been compared was not.
+ * @param {Row} row @param {Column[]} columns @param {boolean} comparing
+ */
+function judge(row, columns, comparing) {
+  const isHidden = columns.some((column) => !lacks(column, row.key) && !isLive(column.names.get(row.key)));
   const results = [];
   if (isMissing(row, columns)) results.push("missing");
   if (isShared(row)) results.push("shared");
+  if (isHidden || (comparing && !isCompared(row, columns))) results.push("unknown");
   return results.length > 0 ? results : [differs(row, columns) ? "different" : "present"];
 }
 
@@ -250,6 +297,7 @@ async function compareValues(rows, columns, signal) {
     const all = byKey.get(row.key) ?? [];
     const distinct = [...new Set(all.map((found) => found.value))];
     row.letters = new Map(all.map((found) => [found.column, letterOf(distinct.indexOf(found.value))]));
+    row.isRead = true;
   }
 }
 

@@ -1,6 +1,6 @@
 // The changes of a namespace, newest first. The page reads no value.
 
-/** @import {Authored, Visit} from "../lib/types.js" */
+/** @import {Entry, Inherits, Visit} from "../lib/types.js" */
 /** @import {Tone} from "../lib/widgets.js" */
 import { request } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
@@ -8,6 +8,7 @@ import { dialogActions, form, openDialog, submit, timeField } from "../lib/forms
 import { namespaceURL } from "../lib/secrets.js";
 import { isProtected, may } from "../lib/session.js";
 import { dateTime, fromNow, number, showName } from "../lib/text.js";
+import { leftOut } from "../lib/verdicts.js";
 import {
   ROWS_AT_ONCE,
   authorOf,
@@ -19,13 +20,11 @@ import {
   link,
   muted,
   needs,
+  notice,
   secretLink,
 } from "../lib/widgets.js";
 import { protectedNotice } from "./protected.js";
 import { openRollback } from "./rollback.js";
-
-/** @typedef {Authored & {from: string, before: string, changes: ?{key: string, action: string}[], inherits?: Inherits}} Entry */
-/** @typedef {{recorded: boolean, inherits: ?string[]}} Inherits */
 
 const FIRST_KEYS = 8;
 
@@ -74,10 +73,18 @@ async function entryList(namespace, signal) {
     before = next;
     more.hidden = !next;
   }
-  await extend();
-  return list.children.length > 0
-    ? [list, more]
-    : emptyState("No changes that you may see", "Each namespace below this one has its own history.");
+  const omitted = await leftOut(["list", "history"], { namespace }, signal);
+  do await extend();
+  while (before && list.children.length === 0); // A page can be empty, and still have a next one.
+  return [
+    omitted.length > 0 && notice("warn", "You may not see the history of all keys here. The others are left out."),
+    list.children.length > 0
+      ? [list, more]
+      : emptyState(
+          "No changes that you may see",
+          "Each layer, and each namespace below this one, has its own history.",
+        ),
+  ];
 }
 
 /** @param {string} namespace @param {Entry} entry @param {AbortSignal} signal */

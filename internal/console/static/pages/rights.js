@@ -2,12 +2,12 @@
 
 /** @import {Path, Token} from "../lib/types.js" */
 import { pages, request } from "../lib/api.js";
-import { readCaller } from "../lib/callers.js";
 import { div, h } from "../lib/dom.js";
 import { field, form, input, submit } from "../lib/forms.js";
-import { go } from "../lib/routes.js";
+import { addressablePath, readCaller } from "../lib/names.js";
+import { conceal, go } from "../lib/routes.js";
 import { may } from "../lib/session.js";
-import { number, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { number, readPath, showAlone } from "../lib/text.js";
 import { badge, card, deferred, facts, link, muted, needs, table } from "../lib/widgets.js";
 
 /**
@@ -46,21 +46,20 @@ export function rightsCards(path, signal) {
 
 /** @param {Path} path @param {string} chosen @param {string} name */
 function question(path, chosen, name) {
-  const namespace = input({ value: showName(path.namespace), required: true });
-  const key = input({ value: showName(path.key), required: true });
+  const namespace = input({ value: showAlone(path.namespace), placeholder: "shop/prod, or NS:KEY" });
+  const key = input({ value: showAlone(path.key) });
   const kind = h(
     "select",
     {},
     KINDS.map((value) => h("option", { value, selected: value === chosen }, value)),
   );
   const caller = input({ value: name, placeholder: "you" });
-  const ask = () =>
-    go("access", {
-      namespace: spellNamespace(namespace.value),
-      key: spellKey(key.value),
-      kind: kind.value,
-      caller: readCaller(caller.value).replace(/^token:/, ""),
-    });
+  async function ask() {
+    const typed = readPath(namespace.value, key.value);
+    if (!typed.namespace || !typed.key) throw new Error("Name one secret, as in shop/prod:KEY.");
+    const who = conceal(readCaller(caller.value).replace(/^token:/, ""));
+    go("access", { ...(await addressablePath(typed)), kind: kind.value, caller: who });
+  }
   const others = may("observe") && [field("Kind", kind), field("Caller", caller)];
   return form(ask, div("filters", field("Namespace", namespace), field("Key", key), others, submit("Check")));
 }
@@ -105,7 +104,7 @@ async function who(path, signal) {
   /** @type {Rights[]} */
   const all = (await Array.fromAsync(pages("/v1/access/who", path, signal))).flatMap((page) => page.rights);
   all.sort((a, b) => a.kind.localeCompare(b.kind) || a.name.localeCompare(b.name));
-  return table(["Who", "Rights", "By rule", ""], all, (rights) => [
+  const holders = table(["Who", "Rights", "By rule", ""], all, (rights) => [
     callerCell(rights),
     rights.verbs.join(", "),
     div(
@@ -114,6 +113,10 @@ async function who(path, signal) {
     ),
     link("Why", "access", { ...path, kind: rights.kind, caller: rights.kind === "token" ? rights.id : rights.name }),
   ]);
+  return [
+    all.length > 0 ? holders : muted("No token or binding has a right to it now."),
+    muted("Child tokens count as their parent. An administrator can give anybody a right."),
+  ];
 }
 
 /** @param {Rights} rights */

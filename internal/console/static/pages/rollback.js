@@ -1,6 +1,6 @@
 // The dialog that shows what a rollback of a namespace will do, and asks for consent.
 
-/** @import {Plan, Step} from "../lib/rollback.js" */
+/** @import {Change, Plan, Step} from "../lib/rollback.js" */
 import { div, fill, h } from "../lib/dom.js";
 import { limitNotes } from "../lib/effects.js";
 import { closeDialog, dialogActions, form, input, openDialog, submit } from "../lib/forms.js";
@@ -8,7 +8,7 @@ import { planRollback, rollBack } from "../lib/rollback.js";
 import { reload } from "../lib/routes.js";
 import { Conflict, limitsOf, splitBatches } from "../lib/secrets.js";
 import { plural, showName } from "../lib/text.js";
-import { badge, muted, notice, table, toast, wrappable } from "../lib/widgets.js";
+import { authorOf, badge, muted, notice, table, toast, when, wrappable } from "../lib/widgets.js";
 
 /** @param {string} namespace @param {string} at @param {string} moment says at in words @param {AbortSignal} signal */
 export async function openRollback(namespace, at, moment, signal) {
@@ -35,9 +35,7 @@ export async function openRollback(namespace, at, moment, signal) {
     }
     const writes = plan.steps.some((step) => step.op);
     const restores = plan.steps.some((step) => step.action === "restore");
-    const summary = writes
-      ? `This undoes the changes since ${moment}.`
-      : `${plan.steps.length > 0 ? "Nothing can be rolled back to" : "The values are the same as those of"} ${moment}.`;
+    const summary = writes ? `This undoes the changes since ${moment}.` : withoutWrites(plan, moment);
     closeDialog();
     openDialog(
       `Roll back ${showName(namespace)}`,
@@ -47,6 +45,7 @@ export async function openRollback(namespace, at, moment, signal) {
         confirm,
         conflict && notice("warn", conflict.message, " Here is the new plan."),
         plan.partial && notice("warn", "You may see only some keys of this namespace. The others stay as they are."),
+        layersNotice(plan),
         restores && limitNotes(limits).map((text) => notice("warn", text)),
         choice.content,
         writes ? dialogActions("Cancel", choice.confirmer) : dialogActions("Close"),
@@ -56,8 +55,33 @@ export async function openRollback(namespace, at, moment, signal) {
   await propose();
 }
 
+/** @param {Plan} plan @param {string} moment */
+function withoutWrites({ steps, partial, layers, changes }, moment) {
+  if (steps.length > 0) return `Nothing can be rolled back to ${moment}.`;
+  const isWhole = !partial && layers.length === 0 && !changes.ofLayers;
+  return `The values${isWhole ? "" : " that this covers"} are the same as those of ${moment}.`;
+}
+
+/** @param {Plan} plan */
+function layersNotice({ layers, changes }) {
+  const sentences = [
+    changes.ofLayers && "Its layers have changed since, and stay as they are now.",
+    layers.length > 0 && `The secrets that it inherits from ${layers.map(showName).join(", ")} are left out.`,
+  ].filter(Boolean);
+  return sentences.length > 0 && notice("warn", sentences.join(" "));
+}
+
+/** Names each author once, with the newest change. @param {Change[]} changes */
+function undone(changes = []) {
+  const byAuthor = [...Map.groupBy(changes, (change) => change.author).values()];
+  return div(
+    "pairs",
+    byAuthor.map(([newest]) => h("span", {}, `${newest.action} by `, authorOf(newest), " ", muted(when(newest.from)))),
+  );
+}
+
 /** @param {Plan} plan @param {Set<string>} leftOut */
-function stepChooser({ steps }, leftOut) {
+function stepChooser({ steps, changes }, leftOut) {
   const possible = steps.filter((step) => step.op);
   const skipped = steps.filter((step) => step.action === "skip");
   const blocked = steps.filter((step) => !step.op && step.action !== "skip");
@@ -93,13 +117,15 @@ function stepChooser({ steps }, leftOut) {
     return [
       h("label", { class: "cell name" }, box, h("span", {}, wrappable(showName(key)))),
       div("effect", effect(step)),
+      undone(changes.byKey.get(key)),
     ];
   }
 
   update();
   const rest = `Continue without the ${plural(blocked.length, "blocked secret")}`;
   const content = [
-    steps.length > 0 && div("choices plan", table(["Key", "Effect"], [...blocked, ...skipped, ...possible], cells)),
+    steps.length > 0 &&
+      div("choices plan", table(["Key", "Effect", "Changed since"], [...blocked, ...skipped, ...possible], cells)),
     possible.length > 0 && [blocked.length > 0 && h("label", { class: "cell notice warn" }, consent, rest), outcome],
   ];
   return { content, confirmer, operations };

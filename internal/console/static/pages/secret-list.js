@@ -5,9 +5,10 @@
 import { div, fill, h, refill } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
 import { parseDotenv, selectByLabels } from "../lib/parse.js";
+import { mentions } from "../lib/search.js";
 import { readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { contains, plural, showName } from "../lib/text.js";
+import { plural, showName } from "../lib/text.js";
 import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
 import { chooseTarget } from "./copy.js";
 import { openDownload } from "./download.js";
@@ -16,15 +17,6 @@ import { review } from "./review.js";
 import { COLUMNS, newRowCells, secretRow } from "./secret-row.js";
 import { rowSelection } from "./selection.js";
 import { undeletable, undelete } from "./undelete.js";
-
-/** Reports whether a secret's key or one of its labels contains a text. @param {Name} name @param {string} wanted */
-export function mentions({ key, labels = {} }, wanted) {
-  return (
-    !wanted ||
-    contains(showName(key), wanted) ||
-    Object.entries(labels).some((label) => contains(label.join("="), wanted))
-  );
-}
 
 /** @param {Name} name */
 const readable = ({ namespace, key, deleted }) => !deleted && may("read", namespace, key);

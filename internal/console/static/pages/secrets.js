@@ -4,11 +4,14 @@
 import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, namespaceInput, submit } from "../lib/forms.js";
 import { listThrough, listWithEnvironments } from "../lib/layers.js";
+import { addressablePath } from "../lib/names.js";
 import { selectByLabels } from "../lib/parse.js";
-import { go } from "../lib/routes.js";
+import { conceal, go } from "../lib/routes.js";
+import { mentions, mentionsNamespace } from "../lib/search.js";
 import { limitsOf, listWithChanges } from "../lib/secrets.js";
 import { isProtected, may, session } from "../lib/session.js";
-import { contains, shellWord, showName, spellKey, spellNamespace } from "../lib/text.js";
+import { readPath, shellWord, showName } from "../lib/text.js";
+import { leftOut } from "../lib/verdicts.js";
 import {
   button,
   card,
@@ -22,10 +25,11 @@ import {
   muted,
   refusedLayers,
   table,
+  whileBusy,
 } from "../lib/widgets.js";
 import { openCreator } from "./editor.js";
 import { protectedNotice } from "./protected.js";
-import { mentions, secretList } from "./secret-list.js";
+import { secretList } from "./secret-list.js";
 import { namespaceTree } from "./tree.js";
 
 /** @param {Visit} visit */
@@ -47,12 +51,17 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
 
   if (here && !isProtected(here)) showLock(top, here);
   const namespaces = listWithEnvironments(signal);
-  const overview = () =>
-    deferred(async () => namespacesBelow(namespace, await namespaces.catch(() => listWithEnvironments(signal))));
+  async function listBelow() {
+    const all = await namespaces.catch(() => listWithEnvironments(signal));
+    return namespacesBelow(namespace, all, await leftOut(["list"], { namespace, below: true }, signal));
+  }
+  const overview = () => deferred(listBelow);
   const layers = div("stack");
+  const scope = div("stack");
   let content;
   if (search) {
     const nothing = () => emptyState("Nothing found", "The search covers names and labels, and never values.");
+    showLeftOut(scope, { below: true }, signal);
     content = secretList("", () => searchAll(namespaces, search, signal), nothing, signal);
   } else if (isProtected(namespace)) {
     content = protectedNotice(namespace);
@@ -65,19 +74,30 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
         signal,
       );
     content = secretList(namespace, source, overview, signal);
+    showLeftOut(scope, { namespace }, signal);
   } else {
     content = div("card", overview());
   }
-  const side = sidebar(namespaces, namespace);
+  const side = sidebar(namespaces, namespace, search);
   if (namespace) top.firstElementChild?.after(foldWhenNarrow(side));
   top.classList.add("namespace");
-  return [top, layers, div("browser", side, content)];
+  return [top, layers, scope, div("browser", side, content)];
 }
 
 /** @param {string} namespace @param {string[]} inherits @param {Error} [refusal] */
 function layersView(namespace, inherits, refusal) {
   const links = inherits.map((layer, i) => [i > 0 && ", ", link(showName(layer), "secrets", { namespace: layer })]);
   return [links.length > 0 && muted("Inherits from ", links), refusal && refusedLayers(namespace, refusal)];
+}
+
+/** Says what a list omits. @param {HTMLElement} element @param {{namespace?: string, below?: boolean}} place @param {AbortSignal} signal */
+function showLeftOut(element, place, signal) {
+  const show = async () =>
+    fill(
+      element,
+      (await leftOut(["list"], place, signal)).map((text) => muted(text)),
+    );
+  whileBusy(element, show, (error) => fill(element, failure(error)));
 }
 
 /** Adds a badge to the heading of a locked namespace. @param {HTMLElement} top @param {string} namespace */
@@ -100,23 +120,24 @@ function foldWhenNarrow(side) {
 async function* searchAll(namespaces, wanted, signal) {
   for (const namespace of await namespaces) {
     for await (const names of listWithChanges(namespace, signal)) {
-      const selected = new Set(
-        contains(showName(namespace), wanted) ? names : await selectByLabels(wanted, names, signal),
-      );
-      yield names.filter((name) => selected.has(name) || mentions(name, wanted));
+      const selected = new Set(await selectByLabels(wanted, names, signal));
+      yield names.filter((name) => selected.has(name) || mentions(name, wanted, true));
     }
   }
 }
 
-/** @param {Promise<string[]>} namespaces @param {string} current */
-function sidebar(namespaces, current) {
-  const search = input({ type: "search", placeholder: "Search everywhere", "aria-label": "Search everywhere" });
+/** @param {Promise<string[]>} namespaces @param {string} current @param {string} searched */
+function sidebar(namespaces, current, searched) {
+  const label = "Search everywhere";
+  const search = input({ type: "search", value: searched, placeholder: label, "aria-label": label });
   const tree = h("nav", { class: "tree", "aria-label": "Namespaces" });
+  tree.classList.toggle("folded", searched !== ""); // On a phone, the results must follow the box.
   /** @param {string[]} all */
   function show(all) {
+    const typed = search.value === searched ? "" : search.value;
     const withProtected = [...all, ...(session.me?.protected ?? []).filter(Boolean)].sort();
-    const found = withProtected.filter((name) => contains(showName(name), search.value));
-    fill(tree, namespaceTree(found, current), search.value && muted("Enter searches keys and labels too."));
+    const found = withProtected.filter((name) => mentionsNamespace(name, typed));
+    fill(tree, namespaceTree(found, current), typed && muted("Enter searches keys and labels too."));
   }
   namespaces.then(
     (all) => {
@@ -128,7 +149,7 @@ function sidebar(namespaces, current) {
   );
   return div(
     "stack",
-    form(() => go("secrets", { search: search.value }), search),
+    form(() => go("secrets", { search: conceal(search.value.trim()) }), search),
     tree,
   );
 }
@@ -139,13 +160,18 @@ function scrollToCurrent(tree) {
   if (current) tree.scrollTop = current.getBoundingClientRect().bottom - tree.getBoundingClientRect().bottom;
 }
 
-/** @param {string} parent @param {string[]} all */
-function namespacesBelow(parent, all) {
+/** @param {string} parent @param {string[]} all @param {string[]} omitted */
+function namespacesBelow(parent, all, omitted) {
   const below = all.filter((name) => !parent || name.startsWith(`${parent}/`));
-  if (below.length > 0)
-    return table(["Namespace"], below, (namespace) => [link(showName(namespace), "secrets", { namespace }, "name")]);
-  if (!may("create", parent || undefined))
-    return emptyState("No secrets that you may list", link("See your rights", "access"));
+  const cells = (/** @type {string} */ namespace) => [link(showName(namespace), "secrets", { namespace }, "name")];
+  if (below.length > 0) return [table(["Namespace"], below, cells), omitted.length > 0 && muted(omitted.join(" "))];
+  const mayCreate = may("create", parent || undefined);
+  if (omitted.length > 0 || !mayCreate)
+    return emptyState(
+      "No secrets that you may list",
+      [omitted.join(" "), " ", link("See your rights", "access")],
+      mayCreate && button("Create a secret", () => openCreator(parent), "primary"),
+    );
   return emptyState(
     "No secrets here yet",
     "A namespace, such as shop/prod, begins with its first secret. Create one here, or in a terminal.",
@@ -157,8 +183,13 @@ function namespacesBelow(parent, all) {
 /** @param {string} current */
 function openByName(current) {
   const namespace = namespaceInput(current);
-  const key = input({ required: true });
-  const open = () => go("secret", { namespace: spellNamespace(namespace.value), key: spellKey(key.value) });
+  namespace.required = false; // The key may be NS:KEY.
+  const key = input();
+  async function open() {
+    const path = readPath(namespace.value, key.value);
+    if (!path.namespace || !path.key) throw new Error("Name one secret, as in shop/prod:KEY.");
+    go("secret", await addressablePath(path));
+  }
   return card(
     "Open a secret",
     muted("You may not list secrets, but you can open one by its name."),

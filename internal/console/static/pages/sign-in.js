@@ -8,16 +8,18 @@ import { leaveForProvider } from "../lib/oidc.js";
 import { reload } from "../lib/routes.js";
 import { session, signInWithToken } from "../lib/session.js";
 import { command, muted } from "../lib/widgets.js";
+import { relayAdvice } from "./relay-advice.js";
 
 /** @param {Content} reason */
 export function signInPage(reason) {
   const { cluster, relay, provider } = session.settings;
   const ways = relay
-    ? muted("For a new link, press Enter in the terminal where dsvctl ui runs. Or start it again:")
+    ? relayAdvice()
     : [
         provider && providerForm(provider),
         tokenForm(!provider),
         muted("Or open the console from a terminal, signed in:"),
+        command("dsvctl ui"),
       ];
   return h(
     "main",
@@ -25,7 +27,7 @@ export function signInPage(reason) {
     h("img", { src: "logo.svg", alt: "" }),
     h("h1", {}, "Sign in to DSV"),
     cluster && muted("Cluster ", cluster),
-    div("card", reason, ways, command("dsvctl ui")),
+    div("card", reason, ways),
   );
 }
 

@@ -50,12 +50,15 @@ func (p Protocol) sendFile(c *api.Call) error {
 	return c.Send(http.StatusOK, h.Get("Content-Type"), body)
 }
 
-// Parsers is the protocol of [console.ParsePath]. It has the tokens and errors of the native one.
-type Parsers struct{ v1.Protocol }
+// Helpers is the protocol of [console.ParsePath] and [console.AskPath]. It has the tokens and errors of the native one.
+type Helpers struct{ v1.Protocol }
 
-// Routes returns the one route, which takes any valid token.
-func (Parsers) Routes() []api.Route {
-	return []api.Route{{Method: http.MethodPost, Pattern: console.ParsePath + "{name}", Guard: api.Authenticated, Handle: parse}}
+// Routes returns the routes, which take any valid token.
+func (Helpers) Routes() []api.Route {
+	return []api.Route{
+		{Method: http.MethodPost, Pattern: console.ParsePath + "{name}", Guard: api.Authenticated, Handle: parse},
+		{Method: http.MethodPost, Pattern: console.AskPath + "{name}", Guard: api.Authenticated, Handle: ask},
+	}
 }
 
 func parse(c *api.Call) error {

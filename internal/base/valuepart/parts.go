@@ -1,4 +1,5 @@
-package match
+// Package valuepart splits a value into the parts that are secrets by themselves, and tells which are ordinary text.
+package valuepart
 
 import (
 	"bytes"
@@ -13,6 +14,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
+
+// MinLength is the length in bytes of the shortest text that tells a value. Shorter ones occur in any text.
+const MinLength = 6
 
 // Part is a value, or a piece of it that is a secret by itself.
 type Part struct {
@@ -60,9 +64,9 @@ func (p Part) Lines() (lines []Part) {
 
 func isLetterOrDigit(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-// Parts returns a value, the strings and numbers in it if it is JSON, and the pieces of these. White space around
+// Split returns a value, the strings and numbers in it if it is JSON, and the pieces of these. White space around
 // them is left out. They may share the value's memory.
-func Parts(value dsv.Secret) []Part { return appendParts(nil, "", value.Reveal()) }
+func Split(value dsv.Secret) []Part { return appendParts(nil, "", value.Reveal()) }
 
 func appendParts(parts []Part, field string, text []byte) []Part {
 	add := func(piece string, text []byte) {

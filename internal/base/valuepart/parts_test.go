@@ -1,4 +1,4 @@
-package match
+package valuepart
 
 import (
 	"strings"
@@ -19,7 +19,7 @@ func TestParts(t *testing.T) {
 		"https://h:443/path":                   "",
 		key:                                    "K (line of the key)=" + strings.Repeat("B", 64),
 	} {
-		got := lists.Map(Parts(dsv.SecretOf([]byte(value))), func(p Part) string { return p.Name("K") + "=" + string(p.Text.Reveal()) })
+		got := lists.Map(Split(dsv.SecretOf([]byte(value))), func(p Part) string { return p.Name("K") + "=" + string(p.Text.Reveal()) })
 		if got[0] != "K="+strings.TrimSpace(value) || strings.Join(got[1:], ", ") != want {
 			t.Errorf("%s: %q", value, got)
 		}
