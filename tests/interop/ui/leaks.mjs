@@ -1,12 +1,14 @@
 // After a leak: who the caller is, and when a secret counts as replaced.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import {
   api,
   card,
   click,
   ctl,
+  env,
   inDays,
   inspect,
   nodes,
@@ -26,6 +28,8 @@ async function readAs(token, namespace, ...keys) {
   for (const key of keys) assert.ok((await api.get(`${nodes[0]}/v1/ns/${namespace}/secrets/${key}`, { headers })).ok());
 }
 
+const operatorKey = join(env.DSV_TEST_CLUSTER_FILE, "../../operator-1.key");
+
 const idOf = (token) => /dsv\.(\w+)/.exec(token)[1];
 
 async function lookUp(page, text) {
@@ -35,7 +39,7 @@ async function lookUp(page, text) {
 
 test("a token that has read nothing must be revoked, and an admin token shows what it has made", async (t) => {
   const idle = ctl("token create --name idle --prefix nothing --verb read");
-  const admin = ctl("token create --name chief --admin");
+  const admin = ctl("token create chief --verb admin --prefix / --admin-token-file", operatorKey);
   const file = `${project(t).cwd}/admin.token`;
   writeFileSync(file, admin, { mode: 0o600 });
   ctl("token create --name backdoor --prefix nothing --verb read --admin-token-file", file);

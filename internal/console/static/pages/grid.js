@@ -32,7 +32,7 @@ import { inlineViewer } from "./value.js";
  * One namespace, with its deleted secrets too. If it is the last layer of an environment, it also has the secrets that
  * the other layers give.
  * @typedef {{namespace: string, names: Map<string, Name>, environment?: Environment, locked?: boolean,
- *   refusal?: Error, omitted: string[]}} Column
+ *   refusal?: Error, omitted?: string[]}} Column
  */
 /**
  * Equal values have the same letter, by namespace. Those that the caller may read get one when the row is read.
@@ -46,7 +46,7 @@ const TONES = { missing: "bad", shared: "warn", different: "plain", present: "pl
 export async function grid(namespaces, environments, signal) {
   let { columns, rows } = await loadGrid(namespaces, environments, signal);
   const refusals = () =>
-    columns.map(({ namespace, refusal, omitted }) => [
+    columns.map(({ namespace, refusal, omitted = [] }) => [
       refusal && refusedLayers(namespace, refusal),
       omitted.map((text) => notice("warn", text)),
     ]);
