@@ -1,7 +1,7 @@
 // What a leaked token or login has read, written or made, and which secrets need a new value. The verdicts are dsvctl's.
 
 /** @import {AuditUse, Caller, Coverage, Path, Visit} from "../lib/types.js" */
-import { div, h } from "../lib/dom.js";
+import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, submit, timeField } from "../lib/forms.js";
 import { addressableCaller, readCaller } from "../lib/names.js";
 import { parseTime } from "../lib/parse.js";
@@ -32,7 +32,9 @@ import { editButton } from "./editor.js";
  * @typedef {AuditUse & Partial<Path> & {state?: string, moved_to?: string, written?: string, may_be_current: boolean,
  *   replaced?: boolean, live?: number, kept?: string[], unread?: string}} Exposed
  * @typedef {{caller: Caller, exposed: Exposed[], coverage: Coverage}} Leak
- * @typedef {Visit & {omitted: string[], suffix: string}} Context The suffix tells apart the cards of several callers.
+ *
+ * The suffix tells apart the cards of several callers. compare shows the report again, with its values compared.
+ * @typedef {Visit & {omitted: string[], suffix: string, isCompared: boolean, compare: () => void}} Context
  */
 
 /** @param {Visit} visit */
@@ -50,17 +52,32 @@ export function exposedPage(visit) {
       form(show, div("fields", field("Caller", caller), since.element, submit("Show reads"))),
       muted("If you paste a DSV token, only its id is sent. Child tokens count as their parent."),
     ),
-    query.caller && deferred(() => report(visit)),
+    query.caller && reportView(visit),
   ];
 }
 
-/** @param {Visit} visit */
-async function report(visit) {
+/** No address asks for a comparison, since no link may read a value. @param {Visit} visit */
+function reportView(visit) {
+  const element = div("stack");
+  /** @param {boolean} isCompared */
+  function show(isCompared) {
+    const compare = () => show(may("read"));
+    fill(
+      element,
+      deferred(() => report(visit, isCompared, compare)),
+    );
+  }
+  show(false);
+  return element;
+}
+
+/** @param {Visit} visit @param {boolean} isCompared @param {() => void} compare */
+async function report(visit, isCompared, compare) {
   const { query, signal } = visit;
   const since = query.since ? await parseTime("Since", query.since, "past") : undefined;
   /** @type {[{leaks: Leak[]}, string[]]} */
   const [{ leaks }, omitted] = await Promise.all([
-    ask("leaks", { caller: readCaller(query.caller), since, compare: Boolean(query.compare) }, signal),
+    ask("leaks", { caller: readCaller(query.caller), since, compare: isCompared }, signal),
     leftOut(["audit"], { below: true }, signal),
   ]);
   const caveats = [
@@ -77,7 +94,7 @@ async function report(visit) {
     ),
     leaks.map((leak) => {
       const suffix = leaks.length > 1 ? ` (${leak.caller.id})` : "";
-      return leakCards(leak, { ...visit, omitted, suffix });
+      return leakCards(leak, { ...visit, omitted, suffix, isCompared, compare });
     }),
   ];
 }
@@ -111,7 +128,7 @@ function leakCards({ caller, exposed, coverage }, context) {
     accessCard(caller, suffix),
     madeCard(caller, suffix),
     exposed.length === 0 && div("card", nothingExposed(coverage, omitted)),
-    open.length > 0 && card("Needs a new value" + suffix, comparer(open, query), exposedTable(open, context)),
+    open.length > 0 && card("Needs a new value" + suffix, comparer(open, context), exposedTable(open, context)),
     replaced.length > 0 &&
       card(
         "Replaced in DSV" + suffix,
@@ -183,13 +200,13 @@ function madeCard({ id, name, admin, made }, suffix) {
   );
 }
 
-/** Offers the comparison without which no secret counts as replaced. @param {Exposed[]} open @param {Visit["query"]} query */
-function comparer(open, query) {
-  if (query.compare || open.every((one) => one.may_be_current)) return null;
+/** Offers the comparison without which no secret counts as replaced. @param {Exposed[]} open @param {Context} context */
+function comparer(open, { isCompared, compare }) {
+  if (isCompared || open.every((one) => one.may_be_current)) return null;
   return div(
     "heading",
     muted("A newer version can have the same value, so a secret stays here until its values are compared."),
-    may("read") && button("Read and compare values", () => go("exposed", { ...query, compare: true })),
+    may("read") && button("Read and compare values", compare),
   );
 }
 
@@ -202,8 +219,7 @@ function comparison({ may_be_current: mayBeCurrent, replaced, live, kept = [], u
 }
 
 /** @param {Exposed[]} rows @param {Context} context */
-function exposedTable(rows, { query, signal }) {
-  const saved = () => go("exposed", { ...query, compare: may("read") });
+function exposedTable(rows, { compare, signal }) {
   return table(["Secret", "Version", "Reads", "Last", ""], rows, (row) => {
     const { version = 0, state = "unknown" } = row;
     const asRead = { namespace: row.namespace ?? "", key: row.key ?? "" };
@@ -226,7 +242,7 @@ function exposedTable(rows, { query, signal }) {
       ),
       row.count > 0 || row.written ? number(row.count) : muted("only compared, or failed"),
       when(row.last),
-      div("tools", replaceable && editButton(name, showPath(name), signal, saved)),
+      div("tools", replaceable && editButton(name, showPath(name), signal, compare)),
     ];
   });
 }
