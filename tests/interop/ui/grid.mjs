@@ -91,7 +91,7 @@ test("the grid shows what is missing, and copies it with its form, dates and lab
   await click(page, "Generate");
   await inspect(page, "generator", false);
   await click(page, "Create");
-  await see(row(page, "search"), "present");
+  await see(row(page, "search"), /^B$/);
   assert.match(ctl("secret get store/prod:search --field token"), /^[A-Za-z0-9]{32}$/);
 });
 
