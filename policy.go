@@ -90,6 +90,20 @@ type Binding struct {
 	MaxTTLSeconds int64 `json:"max_ttl_seconds,omitempty"`
 	// PeriodSeconds replaces TTLSeconds, and allows renewals without limit unless MaxTTLSeconds is set.
 	PeriodSeconds int64 `json:"period_seconds,omitempty"`
+
+	// Expires is the end of a temporary binding, whose length is TTLSeconds. Such a binding admits no login. It adds its
+	// role to Token, or else to the logins of the person or the group in Claims. For a person it has a NameClaim.
+	Expires Time   `json:"expires,omitzero"`
+	Reason  string `json:"reason,omitempty"`
+	Token   string `json:"token,omitempty"` // an id; Issuer is then the word token
+}
+
+// TemporaryRole is a role that a caller has from a temporary binding.
+type TemporaryRole struct {
+	Role    string `json:"role"`
+	Binding string `json:"binding"` // ISSUER/NAME
+	Expires Time   `json:"expires"`
+	Reason  string `json:"reason"`
 }
 
 // Identity describes the caller of a request.
@@ -107,6 +121,8 @@ type Identity struct {
 
 	EndToEnd  bool      `json:"end_to_end,omitempty"`
 	Protected Protected `json:"protected,omitempty"` // all such prefixes of the cluster
+
+	Temporary []TemporaryRole `json:"temporary,omitempty"` // those of Roles that end by themselves
 }
 
 // The kinds of [Rights].
@@ -145,6 +161,10 @@ type RuleEffect struct {
 	Number int    `json:"number"`         // of the rule in its role, from 1
 	Effect string `json:"effect"`
 	Detail string `json:"detail,omitempty"` // for display: the exception, or the claims on which the effect depends
+
+	// Expires and Reason are those of the temporary binding that gives the role, if one does. Detail names them too.
+	Expires Time   `json:"expires,omitzero"`
+	Reason  string `json:"reason,omitempty"`
 }
 
 // Subject names whose [Rights] are requested. At most one field is set. The zero Subject stands for the caller.

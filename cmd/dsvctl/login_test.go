@@ -21,7 +21,7 @@ import (
 )
 
 // TestAccessScripts runs scripts against five real nodes, each with an issuer of its own on loopback.
-// Those in testdata/policy and testdata/team run by themselves, because access apply deletes what others have made.
+// Those in testdata/policy, testdata/team and testdata/grant run by themselves, because access apply deletes what others have made.
 func TestAccessScripts(t *testing.T) {
 	long.Slow(t)
 	clusterDir := t.TempDir()
@@ -30,7 +30,7 @@ func TestAccessScripts(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	for _, dir := range []string{"policy", "team", "login"} {
+	for _, dir := range []string{"policy", "team", "login", "grant"} {
 		t.Run(dir, func(t *testing.T) {
 			testscript.Run(t, testscript.Params{
 				Dir: filepath.Join("testdata", dir), RequireExplicitExec: true,

@@ -61,5 +61,6 @@ const (
 	GroupedBatch Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
 	Inherits     Rule = 9 // A namespace may record the layers that it inherits from.
 	ChildScope   Rule = 9 // A child token may be narrowed to a namespace.
+	Temporary    Rule = 9 // A binding may be temporary, and a pass may name groups.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 )

@@ -33,6 +33,11 @@ func TestARestoreDeletesBindingsAndKeepsRoles(t *testing.T) {
 		put(auth.IssuerSetting(dsv.Issuer{PolicyItem: item, Kind: dsv.IssuerJWT, Issuer: "a", Keys: "{}"}))
 		put(auth.BindingSetting(binding))
 		put(auth.Issue(kept, auth.TokenRequest{Name: "kept", Roles: []string{"a"}}))
+		put(auth.RoleSetting(dsv.Role{PolicyItem: auth.Item{Name: "borrowed"}, Rules: []dsv.Rule{{Verbs: []string{"destroy"}}}}))
+		put(auth.BindingSetting(dsv.Binding{
+			PolicyItem: item, Issuer: auth.TokenIssuer, Token: kept.ID, Role: "borrowed",
+			TTLSeconds: 3600, Expires: dsv.Time{Time: time.Now().Add(time.Hour)}, Reason: "incident",
+		}))
 		time.Sleep(15 * time.Second)
 		w.restore(w.backUpAll(), func(*slot) {})
 		var said strings.Builder

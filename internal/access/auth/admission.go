@@ -25,8 +25,8 @@ func (p *Pass) Admissions() []Admission {
 	return append([]Admission{{BindingID: p.BindingID, Revision: p.BindingRevision, Values: p.Values}}, p.Others...)
 }
 
-// extension encodes the variable values, the further bindings and the replica of a pass, or returns nil if it has none
-// of them. Its first byte is where older nodes expect the length of the name, so they refuse the pass.
+// extension encodes the variable values, the further bindings, the groups and the replica of a pass, or returns nil
+// without any. Its first byte is where older nodes expect the length of the name, so they refuse the pass.
 func (p *Pass) extension() []byte {
 	others := p.encodedOthers()
 	if len(p.Values)+len(others) == 0 {
@@ -61,9 +61,12 @@ func (p *Pass) readExtension(s *cryptobyte.String) bool {
 			return false
 		}
 		last = other.BindingID
-		if other.isReplica() {
+		switch {
+		case other.isReplica():
 			p.Replica = other.Values[0]
-		} else {
+		case other.isGroups():
+			p.Groups = other.Values
+		default:
 			p.Others = append(p.Others, other)
 		}
 	}
@@ -106,7 +109,7 @@ func (s *TokenSet) TermsOf(p *Pass) (Terms, bool) {
 	hasRole := false
 	for _, a := range p.Admissions() {
 		b := policy.Binding(a.BindingID)
-		if b == nil || !b.acceptsRevision(a.Revision) || len(b.Variables) != len(a.Values) {
+		if b == nil || b.IsTemporary() || !b.acceptsRevision(a.Revision) || len(b.Variables) != len(a.Values) {
 			return Terms{}, false
 		}
 		t.Bindings = append(t.Bindings, b)
@@ -164,6 +167,11 @@ func (t Terms) Caller(settings *TokenSet, chain *Chain) *Caller {
 	}
 	for i, a := range chain.Pass.Admissions() {
 		c.addRoles(settings.Policy(), t.Bindings[i].Roles, t.Bindings[i].valuesByName(a.Values))
+	}
+	for _, b := range settings.Policy().temporaries().byIssuer[t.Issuer.ID] {
+		if t.receives(b, chain.Pass) {
+			c.addTemporaryRole(settings.Policy(), b)
+		}
 	}
 	return c
 }

@@ -39,6 +39,12 @@ type Binding struct {
 	MaxAge           time.Duration // 0 for the default: see [Binding.AgeLimit]
 	OldestRevision   uint64        // the oldest revision whose passes are valid: all later ones have only widened the binding
 
+	// These are set only in a temporary binding: see [Binding.IsTemporary].
+	ExpiresMicros int64
+	Length        time.Duration
+	Reason        string
+	Token         string // the id of the token that gets the role, or "" if logins do
+
 	singleRole bool // Its log record has the form of levels 4 and 5, so their rules apply.
 }
 
@@ -78,6 +84,9 @@ func BindingSetting(b dsv.Binding) (*Setting, error) {
 	}
 	for _, claim := range slices.Sorted(maps.Keys(b.Claims)) {
 		body.Conditions = append(body.Conditions, &metapb.Binding_Condition{Claim: claim, Values: b.Claims[claim]})
+	}
+	if !b.Expires.IsZero() {
+		return temporarySetting(b, body)
 	}
 	item := &metapb.PolicyItem{Name: b.Name, Body: &metapb.PolicyItem_Binding{Binding: body}}
 	parsed, err := parseBinding(item)
@@ -124,6 +133,9 @@ func lifetimeOf(m *metapb.Binding) (Lifetime, error) {
 
 func parseBinding(m *metapb.PolicyItem) (*Binding, error) {
 	body := m.GetBinding()
+	if IsTemporary(body) {
+		return parseTemporary(m)
+	}
 	life, err := lifetimeOf(body)
 	if err != nil {
 		return nil, err
@@ -238,13 +250,16 @@ func (b *Binding) Describe(p *Policy) dsv.Binding {
 		Roles:         names,
 		RoleIDs:       ids,
 		Variables:     variables,
-		Audiences:     b.Audiences,
+		Audiences:     append([]string{}, b.Audiences...),
 		Claims:        claims,
 		NameClaim:     b.NameClaim,
-		TTLSeconds:    seconds(b.TTL),
+		TTLSeconds:    seconds(cmp.Or(b.Length, b.TTL)),
 		MaxAgeSeconds: seconds(b.MaxAge),
 		MaxTTLSeconds: seconds(b.Max),
 		PeriodSeconds: seconds(period),
+		Expires:       dsv.TimeOf(b.ExpiresMicros),
+		Reason:        b.Reason,
+		Token:         b.Token,
 	}
 }
 

@@ -58,7 +58,7 @@ func (b *Binding) identifiesCaller(c Condition) bool {
 	switch {
 	case claim == "email":
 		identifies = slices.ContainsFunc(b.Conditions, requiresVerifiedEmail)
-	case slices.Contains(identityClaims, claim), strings.HasSuffix(claim, "groups"), strings.HasSuffix(claim, "roles"):
+	case slices.Contains(identityClaims, claim), IsGroupClaim(claim):
 		identifies = true
 	case claim == nomadNamespaceClaim && !b.singleRole:
 		identifies = true
@@ -67,6 +67,11 @@ func (b *Binding) identifiesCaller(c Condition) bool {
 	}
 	tooWide := func(pattern string) bool { return !matchesOneOwner(claim, pattern) }
 	return identifies && !slices.ContainsFunc(c.Values, tooWide)
+}
+
+// IsGroupClaim reports whether a claim lists the groups or the roles that a person has at the issuer.
+func IsGroupClaim(claim string) bool {
+	return strings.HasSuffix(claim, "groups") || strings.HasSuffix(claim, "roles")
 }
 
 func requiresVerifiedEmail(c Condition) bool {

@@ -184,6 +184,8 @@ func (c *Caller) Describe() dsv.Identity {
 		Rules:    describeRules(c.Rules()),
 		Expires:  dsv.TimeOf(c.ExpiresMicros),
 		EndToEnd: c.EndToEnd,
+
+		Temporary: c.temporaryRoles(),
 	}
 	if len(c.Bindings) > 0 {
 		id.Binding = c.Bindings[0]

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -63,7 +64,9 @@ func (s *TokenSet) WhoCanAccess(path dsv.Path, after string, nowMicros int64) it
 	}
 	var candidates []candidate
 	for id, b := range All[*Binding](s, BindingType) {
-		candidates = append(candidates, candidate{BindingType + ":" + id, func() dsv.Rights { return s.explainBinding(b, path) }})
+		if b.Token == "" { // Otherwise the token has the binding's rules.
+			candidates = append(candidates, candidate{BindingType + ":" + id, func() dsv.Rights { return s.explainBinding(b, path) }})
+		}
 	}
 	for _, bucket := range s.grants {
 		for id, g := range bucket {
@@ -108,8 +111,15 @@ func (s *TokenSet) explainToken(g *grantEntry, path dsv.Path, nowMicros int64) d
 func (s *TokenSet) explainBinding(b *Binding, path dsv.Path) dsv.Rights {
 	about := dsv.Rights{Kind: dsv.RightsOfBinding, ID: b.ID, Name: b.Path(), Claims: b.Describe(s.Policy()).Claims}
 	caller := new(Caller)
-	if s.Policy().Issuer(b.IssuerID) == nil {
+	if b.Token != "" && !s.Has(b.Token) {
+		return withNote(explain(about, caller, b, path), "its token was revoked or has expired")
+	}
+	if b.Token == "" && s.Policy().Issuer(b.IssuerID) == nil {
 		return withNote(explain(about, caller, b, path), "its issuer was deleted, so it admits nobody")
+	}
+	if b.IsTemporary() {
+		caller.addTemporaryRole(s.Policy(), b)
+		return explain(about, caller, nil, path)
 	}
 	caller.addRoles(s.Policy(), b.Roles, nil)
 	if b.RequiresExplicitLogin() {
@@ -146,6 +156,9 @@ func explain(about dsv.Rights, c *Caller, b *Binding, path dsv.Path) dsv.Rights 
 					e.Detail = strings.TrimSpace("for the pods of every Kubernetes namespace " + e.Detail)
 				}
 			}
+			if t := set.temporary; t != nil {
+				e = withEnd(e, dsv.TimeOf(t.ExpiresMicros), t.Reason)
+			}
 			about.Rules = append(about.Rules, e)
 		}
 	}
@@ -159,6 +172,17 @@ func explain(about dsv.Rights, c *Caller, b *Binding, path dsv.Path) dsv.Rights 
 		about = withNote(about, "its role "+name+" was deleted")
 	}
 	return about
+}
+
+// withEnd returns the effect of a rule that a temporary binding gives.
+func withEnd(e dsv.RuleEffect, expires dsv.Time, reason string) dsv.RuleEffect {
+	e.Expires = expires
+	e.Reason = reason
+	if e.Detail != "" {
+		e.Detail += ", "
+	}
+	e.Detail += "until " + expires.UTC().Format(time.RFC3339) + " for: " + reason
+	return e
 }
 
 func commonLength(a, b string) int {

@@ -148,6 +148,9 @@ func (g *Grant) Caller(revision uint64, policy *Policy) *Caller {
 		}
 		c.Rights = []RuleSet{NewRuleSet(rules...)}
 	}
+	for _, b := range policy.temporaries().byToken[g.ID] {
+		c.addTemporaryRole(policy, b)
+	}
 	return c
 }
 

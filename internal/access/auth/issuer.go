@@ -108,9 +108,10 @@ func checkURL(field, url string) error {
 }
 
 func checkText(field, text string) error {
-	isControl := func(r rune) bool { return r < ' ' || 0x7f <= r && r <= 0x9f }
 	if text == "" || len(text) > maxText || strings.ContainsFunc(text, isControl) {
 		return dsv.Invalid(field, "must be 1 to 512 bytes, without control characters")
 	}
 	return nil
 }
+
+func isControl(r rune) bool { return r < ' ' || 0x7f <= r && r <= 0x9f }

@@ -42,6 +42,8 @@ func CheckSameMode(next, last *Issuer) error {
 func CheckBindingMode(b dsv.Binding, own *Issuer, all []*Issuer) error {
 	path := BindingPath(b.Issuer, b.Name)
 	switch {
+	case !b.Expires.IsZero(): // A temporary binding admits no JWT.
+		return nil
 	case !own.EndToEnd:
 	case !slices.Equal(b.Audiences, []string{own.Audience}):
 		return dsv.Invalid("", fmt.Sprintf("the binding %s needs the audience of its end-to-end issuer, and no other: give --audience %q",

@@ -22,6 +22,7 @@ type Pass struct {
 	BindingRevision, IssuerRevision uint64
 	Values                          []string    // of that binding's variables
 	Others                          []Admission // of the other bindings
+	Groups                          []string    // see SetGroups
 
 	SettingsRevision uint64 // a revision that has all the settings above; a node at an older one is behind
 	Name             string // of the caller

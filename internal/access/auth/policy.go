@@ -31,10 +31,10 @@ func (p *Policy) IssuerNamed(name string) *Issuer {
 	return nil
 }
 
-// BindingNamed returns a binding of the issuer that has the name issuer now. Its role may be deleted.
+// BindingNamed returns a binding for logins at the issuer that has the name issuer now. Its role may be deleted.
 func (p *Policy) BindingNamed(issuer, name string) *Binding {
 	for _, b := range All[*Binding]((*TokenSet)(p), BindingType) {
-		if b.Name == name && b.Issuer == issuer && p.Issuer(b.IssuerID) != nil {
+		if b.Name == name && b.Issuer == issuer && !b.IsTemporary() && p.Issuer(b.IssuerID) != nil {
 			return b
 		}
 	}

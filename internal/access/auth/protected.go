@@ -56,6 +56,9 @@ func (s *TokenSet) UnderProtection(rights dsv.Rights) dsv.Rights {
 		return rights
 	}
 	if b := s.Policy().Binding(rights.ID); rights.Kind == dsv.RightsOfBinding && b != nil {
+		if g := s.grants[bucketOf(b.Token)][b.Token]; g != nil && g.EndToEnd {
+			return rights
+		}
 		if issuer := s.Policy().Issuer(b.IssuerID); issuer != nil && issuer.EndToEnd {
 			return rights
 		}

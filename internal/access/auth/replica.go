@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/hex"
+	"slices"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/format"
@@ -57,12 +58,22 @@ func asVariableValue(text string) string {
 // unchanged.
 const replicaBindingID = "ffffffffffffffff"
 
-// encodedOthers returns Others, followed by the admission that stands for the replica.
+// encodedOthers returns Others, followed by the admissions that stand for the groups and the replica.
 func (p *Pass) encodedOthers() []Admission {
-	if p.Replica == "" {
-		return p.Others
+	others := slices.Clip(p.Others)
+	if len(p.Groups) > 0 {
+		others = append(others, Admission{BindingID: groupsBindingID, Values: p.Groups})
 	}
-	return append(p.Others[:len(p.Others):len(p.Others)], Admission{BindingID: replicaBindingID, Values: []string{p.Replica}})
+	if p.Replica != "" {
+		others = append(others, Admission{BindingID: replicaBindingID, Values: []string{p.Replica}})
+	}
+	return others
+}
+
+// hasRoomFor reports whether an admission with an id can follow all that the pass encodes.
+func (p *Pass) hasRoomFor(id string) bool {
+	all := append([]Admission{{BindingID: p.BindingID}}, p.encodedOthers()...)
+	return len(all) < MaxBindings && all[len(all)-1].BindingID < id
 }
 
 // isReplica reports whether an encoded admission stands for the replica.
@@ -72,9 +83,7 @@ func (a Admission) isReplica() bool {
 
 // SetReplica names the replica, if the format level allows that and the bindings leave room for it.
 func (p *Pass) SetReplica(replica string, level format.Level) {
-	admissions := p.Admissions()
-	hasRoom := len(admissions) < MaxBindings && admissions[len(admissions)-1].BindingID < replicaBindingID
-	if hasRoom && level.Has(format.Replicas) {
+	if p.hasRoomFor(replicaBindingID) && level.Has(format.Replicas) {
 		p.Replica = replica
 	}
 }

@@ -22,6 +22,8 @@ type RuleSet struct {
 	index  *ruleIndex // or nil to try all
 	verbs  Verb       // a mask for the verbs of the rules
 	values map[string]string
+
+	temporary *Binding // that gives the role, or nil if the role does not end
 }
 
 // NewRuleSet returns the set of some rules, which nobody may change afterwards.
@@ -55,7 +57,7 @@ func (s RuleSet) within(ns dsv.Namespace) RuleSet {
 			rules[i] = Rule{pattern, r.Verbs &^ Observe}
 		}
 	}
-	return RuleSet{Role: s.Role, RoleID: s.RoleID, rules: rules, verbs: s.verbs}
+	return RuleSet{Role: s.Role, RoleID: s.RoleID, rules: rules, verbs: s.verbs, temporary: s.temporary}
 }
 
 // All yields each rule with its index, with its variables filled and only the verbs that the set keeps. It leaves out a

@@ -11,13 +11,15 @@ import (
 )
 
 // TokenSet is an immutable snapshot of all grants and other settings at one revision. It is safe for concurrent
-// use. The zero TokenSet authenticates nobody.
+// use. The zero TokenSet authenticates nobody. Each of its temporary bindings counts, so decide by [Ends.InForce].
 type TokenSet struct {
 	revision uint64
 	grants   [256]map[string]*grantEntry // by bucketOf, so that a change copies only one bucket
 	others   map[string]map[string]any   // the other settings, by type and id
 	groups   roleGroups
 	recent   [256]atomic.Pointer[recentCaller] // by bucketOf
+
+	temporary temporaryIndex
 }
 
 func bucketOf(id string) byte {

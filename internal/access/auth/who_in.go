@@ -20,8 +20,14 @@ type Listing struct {
 // a rule says if it reaches only some of them.
 func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
 	all := []dsv.Rights{}
+	byToken := map[string][]dsv.Binding{}
 	for _, b := range l.Policy.Bindings {
-		if at := slices.IndexFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }); at >= 0 {
+		if !b.Expires.IsZero() && !b.Expires.After(now) {
+			continue
+		}
+		if b.Token != "" {
+			byToken[b.Token] = append(byToken[b.Token], b)
+		} else if at := slices.IndexFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }); at >= 0 {
 			g := l.ofBinding(b)
 			g.endToEnd = l.Policy.Issuers[at].EndToEnd
 			all = append(all, l.rightsIn(tree, g))
@@ -29,7 +35,7 @@ func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
 	}
 	for _, t := range l.Tokens {
 		if t.Expires.IsZero() || t.Expires.After(now) {
-			all = append(all, l.rightsIn(tree, l.ofToken(t)))
+			all = append(all, l.rightsIn(tree, l.ofToken(t, byToken[t.ID])))
 		}
 	}
 	return slices.DeleteFunc(all, func(r dsv.Rights) bool { return len(r.Rules) == 0 })
@@ -38,14 +44,31 @@ func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
 // grantee is a listed token or binding.
 type grantee struct {
 	about    dsv.Rights
-	roles    []dsv.Role // A token's own prefixes are a role without a name.
-	binding  *Binding   // nil for a token
+	roles    []listedRole // A token's own prefixes are a role without a name.
+	binding  *Binding     // nil for a token
 	endToEnd bool
 }
 
-func (l Listing) ofToken(t dsv.Token) grantee {
+// listedRole is a role of a grantee, with the end and the reason of the temporary binding that gives it, if one does.
+type listedRole struct {
+	dsv.Role
+	expires dsv.Time
+	reason  string
+}
+
+// rolesOf returns those roles of a binding that exist.
+func (l Listing) rolesOf(b dsv.Binding) (roles []listedRole) {
+	for _, role := range l.Policy.Roles {
+		if role.ID == b.RoleID || slices.Contains(b.RoleIDs, role.ID) {
+			roles = append(roles, listedRole{role, b.Expires, b.Reason})
+		}
+	}
+	return roles
+}
+
+func (l Listing) ofToken(t dsv.Token, temporary []dsv.Binding) grantee {
 	g := grantee{about: dsv.Rights{Kind: dsv.RightsOfToken, ID: t.ID, Name: t.Name, Expires: t.Expires}, endToEnd: t.EndToEnd}
-	var own dsv.Role
+	var own listedRole
 	for _, prefix := range t.Prefixes {
 		own.Rules = append(own.Rules, dsv.Rule{Prefix: prefix, Verbs: t.Verbs})
 	}
@@ -53,8 +76,11 @@ func (l Listing) ofToken(t dsv.Token) grantee {
 	for _, role := range l.Policy.Roles {
 		named := role.Name == t.Role || slices.Contains(t.Roles, role.Name)
 		if named && !slices.Contains(t.DeletedRoles, role.Name) {
-			g.roles = append(g.roles, role)
+			g.roles = append(g.roles, listedRole{Role: role})
 		}
+	}
+	for _, b := range temporary {
+		g.roles = append(g.roles, l.rolesOf(b)...)
 	}
 	if knownVerbs(t.Verbs).SignsOnly() {
 		g.about = withNote(g.about, onlySignsNote)
@@ -71,12 +97,8 @@ func (l Listing) ofBinding(listed dsv.Binding) grantee {
 		b.Conditions = append(b.Conditions, Condition{Claim: claim, Values: values})
 	}
 	g := grantee{about: dsv.Rights{Kind: dsv.RightsOfBinding, ID: b.ID, Name: b.Path(), Claims: listed.Claims}, binding: b}
-	for _, role := range l.Policy.Roles {
-		if role.ID == listed.RoleID || slices.Contains(listed.RoleIDs, role.ID) {
-			g.roles = append(g.roles, role)
-		}
-	}
-	if b.RequiresExplicitLogin() {
+	g.roles = l.rolesOf(listed)
+	if b.RequiresExplicitLogin() && listed.Expires.IsZero() {
 		g.about = withNote(g.about, mustBeNamedNote)
 	}
 	return g
@@ -108,7 +130,11 @@ func (l Listing) rightsIn(tree Prefix, g grantee) dsv.Rights {
 			}
 			all |= verbs
 			rule.Verbs = verbs.Names()
-			rights.Rules = append(rights.Rules, dsv.RuleEffect{Rule: rule, Role: role.Name, Number: i + 1, Effect: dsv.RuleAllows, Detail: detail})
+			e := dsv.RuleEffect{Rule: rule, Role: role.Name, Number: i + 1, Effect: dsv.RuleAllows, Detail: detail}
+			if !role.expires.IsZero() {
+				e = withEnd(e, role.expires, role.reason)
+			}
+			rights.Rules = append(rights.Rules, e)
 		}
 	}
 	rights.Verbs = all.Names()

@@ -34,7 +34,7 @@ var pureNames = map[string][]string{
 		"BindsEmail", "CheckIssuerAt", "CheckRulesAt", "RoleNames", "RolesOf",
 		"IsLogoutID", "LogoutType", "ParseLogout", "TargetOf",
 		"Everything", "Manage", "OwnerOf", "Prefix",
-		"Widens",
+		"IsTemporary", "Widens",
 		"CheckAudiences", "ErrOrdinaryAudience",
 		"Binding", "CheckBindingMode", "CheckSameMode", "Issuer", "Policy",
 	},

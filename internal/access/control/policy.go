@@ -100,6 +100,12 @@ func validateItem(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 	if err := checkPath(tx, k, item, last); err != nil {
 		return nil, err
 	}
+	if last != nil && (auth.IsTemporary(last.GetBinding()) || auth.IsTemporary(item.GetBinding())) {
+		return nil, errTemporaryUpdate
+	}
+	if auth.IsTemporary(item.GetBinding()) {
+		return item, completeTemporary(tx, conf.Level, item.GetBinding(), at)
+	}
 	if err := checkAudiences(conf, item); err != nil {
 		return nil, err
 	}

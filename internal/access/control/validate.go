@@ -71,7 +71,7 @@ func decide(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (write 
 		if item == nil {
 			return func(st *step) error { return st.deleteItem(k, s.GetId()) }, err
 		}
-		return func(st *step) error { return k.put(st, item) }, err
+		return func(st *step) error { return st.putItem(k, item) }, err
 	}
 	token, err := validateToken(tx, conf, s, at)
 	if token == nil {

@@ -59,8 +59,8 @@ It needs a token with the observe right and, without --dry-run, an admin token.`
 	apply.Flags().StringVar(&prefix, "prefix", "", "only the roles and bindings that are named PREFIX:NAME")
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
 	q.Register(a, apply)
-	return cmdutil.Group("access", "Check who may use a secret, manage access in a file, and end logins",
-		accessWho(a), accessExplain(a), apply, accessExport(a), accessLogout(a))
+	return cmdutil.Group("access", "Check who may use a secret, grant access for a time or by file, end logins",
+		accessWho(a), accessExplain(a), accessGrant(a), apply, accessExport(a), accessLogout(a))
 }
 
 // applyChanges signs and sends changes, and prints those that were made. After a failure, it tries at most those that

@@ -47,7 +47,7 @@ and keep the same token. A renewal does not ask the issuer.`,
 	sample: "github/deploy", sampleFlags: "--role shop --repository acme/shop --tag v1.0.0",
 	onUpdate: `Existing logins stay valid if the update only admits more callers, adds roles or
 raises lifetimes. Any other update ends them, even one that changes nothing.`,
-	onDelete: "Its logins end at once.",
+	onDelete: "Its logins end at once. A temporary binding takes only its role with it.",
 	columns:  []string{"role", "ttl", "audience", "claim", "var"},
 	flags:    newBindingFlags,
 }

@@ -75,7 +75,7 @@ func (l *logout) plan(ctx context.Context, given auth.LogoutTarget) (targets []a
 // The similar issuers may belong to that provider too.
 func (l *logout) checkName(ctx context.Context, name string, provider, similar []string) (others []string, _ error) {
 	const unchecked = "the name was not checked, so it must be exactly as whoami shows it: %v"
-	c, seesLogins, err := l.auditor(ctx)
+	c, seesLogins, err := auditorOf(ctx, l.app)
 	if err != nil {
 		l.doubt(unchecked, err)
 		return nil, nil
@@ -110,9 +110,9 @@ func (l *logout) checkName(ctx context.Context, name string, provider, similar [
 	return inquiry.OtherCapitals(name, names), nil
 }
 
-// auditor returns the client with which to ask the audit log, and whether its token may see logins.
-func (l *logout) auditor(ctx context.Context) (_ *client.Client, seesLogins bool, _ error) {
-	observer := signing.Observer(l.app)
+// auditorOf returns the client with which to ask the audit log, and whether its token may see logins.
+func auditorOf(ctx context.Context, a *cmdutil.App) (_ *client.Client, seesLogins bool, _ error) {
+	observer := signing.Observer(a)
 	c, err := observer.Client()
 	if err == nil {
 		c, err = observer.AuditClient(c)

@@ -174,6 +174,9 @@ func lacksItem(ref policyfile.Ref) signing.State {
 	}
 }
 
+// temporaryColumns are the further fields that a list with a temporary binding shows.
+var temporaryColumns = []string{"token", "until", "reason"}
+
 func (n policyKind) list(a *cmdutil.App) *cobra.Command {
 	run := func(cmd *cobra.Command, _ []string) error {
 		items, err := signing.PolicyItems(cmd.Context(), a)
@@ -187,10 +190,14 @@ func (n policyKind) list(a *cmdutil.App) *cobra.Command {
 			warnOfItem(a, item, roles)
 			values = append(values, item.Value)
 		}
+		columns := n.columns
+		if slices.ContainsFunc(items, policyfile.Item.IsTemporary) {
+			columns = slices.Concat(columns, temporaryColumns)
+		}
 		return a.Print(map[string]any{n.name + "s": values}, func(w io.Writer) {
-			output.Row(w, append([]string{"NAME"}, lists.Map(n.columns, strings.ToUpper)...)...)
+			output.Row(w, append([]string{"NAME"}, lists.Map(columns, strings.ToUpper)...)...)
 			for _, item := range items {
-				output.Row(w, n.cells(item)...)
+				output.Row(w, cellsOf(item, columns)...)
 			}
 		})
 	}
@@ -264,10 +271,10 @@ func (n policyKind) find(ctx context.Context, a *cmdutil.App, path string) (item
 	return all[i], all, nil
 }
 
-// cells returns an item's line in a list.
-func (n policyKind) cells(item policyfile.Item) []string {
+// cellsOf returns an item's line in a list.
+func cellsOf(item policyfile.Item, columns []string) []string {
 	cells := []string{item.Path}
-	for _, column := range n.columns {
+	for _, column := range columns {
 		var values []string
 		for _, f := range item.Fields {
 			if f.Name == column {

@@ -29,6 +29,9 @@ func confirmDeletions(
 		if c.Action != policyfile.Delete || c.Type == auth.BindingType && isCreatedAgain { // That is an update in two steps.
 			continue
 		}
+		if slices.ContainsFunc(current, func(i policyfile.Item) bool { return i.Ref == c.Ref && i.IsTemporary() }) { // No login ends.
+			continue
+		}
 		users := lists.FilterMap(current, func(i policyfile.Item) (string, bool) {
 			return "the " + i.Ref.String(), slices.Contains(i.Needs, c.Ref)
 		})

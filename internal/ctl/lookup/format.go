@@ -66,13 +66,19 @@ func IdentityRows(w io.Writer, id dsv.Identity) {
 		output.Row(w, "binding", auth.BindingPath(id.Issuer, binding))
 	}
 	for _, role := range id.Roles {
-		output.Row(w, "role", role)
+		text := role
+		for _, t := range id.Temporary {
+			if t.Role == role {
+				text += " until " + FormatExpiry(t.Expires) + " for: " + t.Reason
+			}
+		}
+		output.Row(w, "role", text)
 	}
 	for _, rule := range id.Rules {
 		output.Row(w, "rule", policyfile.FormatRule(rule))
 	}
 	if len(id.Rules) == 0 {
-		output.Row(w, "rule", "none: the role was deleted")
+		output.Row(w, "rule", "none: the role was deleted, or has ended")
 	}
 	output.Row(w, "expires", FormatExpiry(id.Expires))
 }

@@ -15,6 +15,7 @@ func AdmittedJobs(item Item) string {
 	b, _ := item.Value.(dsv.Binding)
 	claims := jobClaims(b.Claims)
 	switch {
+	case item.IsTemporary():
 	case claims.areGitHubs():
 		return claims.gitHubJobs()
 	case claims.namesSourceProject(), claims.namesRunningProject():
@@ -32,7 +33,7 @@ func GitHubBindingsWithoutEvents(items []Item) []string {
 		claims := jobClaims(b.Claims)
 		forGitHub := claims.areGitHubs() || claims.binds(auth.EventClaim) || isGitHub(issuers.named(b.Issuer))
 		listsEvents := claims.all(auth.EventClaim, func(event string) bool { return !strings.Contains(event, "*") })
-		return item.Path, forGitHub && !listsEvents && !item.Orphan
+		return item.Path, forGitHub && !listsEvents && !item.Orphan && !item.IsTemporary()
 	})
 }
 

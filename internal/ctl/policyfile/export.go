@@ -23,6 +23,10 @@ func Export(current []Item, prefix auth.Prefix) (text []byte, notes []string, er
 		if !item.Within(prefix) {
 			continue
 		}
+		if item.IsTemporary() {
+			notes = append(notes, fmt.Sprintf("the %v, which is temporary", item.Ref))
+			continue
+		}
 		if item.Orphan {
 			notes = append(notes, fmt.Sprintf("the %v, whose issuer or last role was deleted", item.Ref))
 			continue

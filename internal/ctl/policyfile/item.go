@@ -86,7 +86,7 @@ func Items(p dsv.Policy) ([]Item, error) {
 				i.DeletedRoles = append(i.DeletedRoles, role)
 			}
 		}
-		i.Orphan = len(i.DeletedRoles) == len(b.Roles) || !exists[auth.IssuerType+b.IssuerID]
+		i.Orphan = len(i.DeletedRoles) == len(b.Roles) || b.Token == "" && !exists[auth.IssuerType+b.IssuerID]
 		items = append(items, i)
 	}
 	for _, i := range items {
@@ -144,7 +144,10 @@ func issuerItem(i dsv.Issuer) Item {
 
 func bindingItem(b dsv.Binding) Item {
 	var fields []Field
-	needs := []Ref{{auth.IssuerType, b.Issuer}}
+	var needs []Ref
+	if b.Token == "" {
+		needs = append(needs, Ref{auth.IssuerType, b.Issuer})
+	}
 	for _, role := range b.Roles {
 		fields = append(fields, Field{"role", role})
 		needs = append(needs, Ref{auth.RoleType, role})
@@ -157,12 +160,16 @@ func bindingItem(b dsv.Binding) Item {
 		fields = append(fields, Field{"claim", claim + "=" + strings.Join(b.Claims[claim], "|")})
 	}
 	fields = append(fields,
+		Field{"token", b.Token},
 		Field{"name claim", b.NameClaim},
 		Field{"ttl", duration(b.TTLSeconds)},
 		Field{"max ttl", duration(b.MaxTTLSeconds)},
 		Field{"period", duration(b.PeriodSeconds)},
 		Field{"max age", duration(b.MaxAgeSeconds)},
 	)
+	if !b.Expires.IsZero() {
+		fields = append(fields, Field{"until", b.Expires.UTC().Format(time.RFC3339)}, Field{"reason", b.Reason})
+	}
 	return Item{
 		PolicyItem: b.PolicyItem,
 		Ref:        Ref{auth.BindingType, auth.BindingPath(b.Issuer, b.Name)},

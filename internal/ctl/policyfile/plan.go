@@ -73,7 +73,7 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	var first, changes, last []Change
 	for _, item := range current {
 		switch _, keep := wanted[item.Ref]; {
-		case keep, !f.governs(item.Ref):
+		case keep, item.IsTemporary(), !f.governs(item.Ref):
 		case !f.sections[item.Type]:
 			return nil, fmt.Errorf("the cluster has %[1]ss, and the file has no such section. "+
 				"To delete them all, write %[1]ss: {}%s", item.Type, f.hint())
@@ -96,6 +96,9 @@ func Plan(f *File, current []Item) ([]Change, error) {
 	for _, item := range f.Items {
 		item = issuers.Complete(item)
 		old, exists := existing[item.Ref]
+		if old.IsTemporary() {
+			return nil, fmt.Errorf("the %v is temporary, and no file can replace it: choose another name", item.Ref)
+		}
 		change, err := Put(item, old)
 		if err != nil {
 			return nil, err

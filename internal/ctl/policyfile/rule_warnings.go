@@ -30,6 +30,9 @@ func Leaks(item Item, items []Item) []string {
 	case dsv.Issuer:
 		return audienceLeaks(value)
 	case dsv.Binding:
+		if item.IsTemporary() { // It has one role and one exact name, and admits nobody.
+			return nil
+		}
 		roles := rolesNamed(value.Roles, items)
 		return slices.Concat(
 			falseExclusions(value),

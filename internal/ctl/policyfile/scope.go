@@ -48,14 +48,16 @@ func (f *File) governs(r Ref) bool { return f.owners[r.Owner()] }
 // KeptItems returns the cluster's items that the file does not delete.
 func (f *File) KeptItems(current []Item) []Item {
 	wanted := byRef(f.Items)
-	return slices.DeleteFunc(slices.Clone(current), func(i Item) bool { return wanted[i.Ref].Ref != i.Ref && f.governs(i.Ref) })
+	return slices.DeleteFunc(slices.Clone(current), func(i Item) bool {
+		return wanted[i.Ref].Ref != i.Ref && !i.IsTemporary() && f.governs(i.Ref)
+	})
 }
 
 // UngovernedPrefixes returns the sorted prefixes below the file's own that have items, and that the file does not govern.
 func (f *File) UngovernedPrefixes(current []Item) []string {
 	var prefixes []string
 	for _, item := range current {
-		if item.Within(f.prefix) && !f.governs(item.Ref) {
+		if item.Within(f.prefix) && !item.IsTemporary() && !f.governs(item.Ref) {
 			prefixes = append(prefixes, item.Owner().String())
 		}
 	}

@@ -328,8 +328,12 @@ type Binding struct {
 	MaxTtlS        int64  `protobuf:"varint,14,opt,name=max_ttl_s,json=maxTtlS,proto3" json:"max_ttl_s,omitempty"`                    // how long renewals extend a pass; 0 = not at all, or for ever if it is periodic
 	Periodic       bool   `protobuf:"varint,15,opt,name=periodic,proto3" json:"periodic,omitempty"`                                   // ttl_s is the period
 	OldestRevision uint64 `protobuf:"varint,16,opt,name=oldest_revision,json=oldestRevision,proto3" json:"oldest_revision,omitempty"` // The machine sets this: the first whose passes count; 0 = only the present one
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Level 9. These count only in a binding without audiences, which older nodes refuse. Its ttl_s is its own length.
+	ExpiresUs     int64  `protobuf:"varint,17,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // the first microsecond at which the binding gives nothing
+	Reason        string `protobuf:"bytes,18,opt,name=reason,proto3" json:"reason,omitempty"`
+	TokenId       string `protobuf:"bytes,19,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"` // the token that gets the role, in place of logins
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Binding) Reset() {
@@ -472,6 +476,27 @@ func (x *Binding) GetOldestRevision() uint64 {
 		return x.OldestRevision
 	}
 	return 0
+}
+
+func (x *Binding) GetExpiresUs() int64 {
+	if x != nil {
+		return x.ExpiresUs
+	}
+	return 0
+}
+
+func (x *Binding) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Binding) GetTokenId() string {
+	if x != nil {
+		return x.TokenId
+	}
+	return ""
 }
 
 // The value of a setting of the type "logout", and its row. It counts from level 6 on.
@@ -770,7 +795,7 @@ const file_policy_proto_rawDesc = "" +
 	"\x04keys\x18\x05 \x01(\tR\x04keys\x12\x0e\n" +
 	"\x02ca\x18\x06 \x01(\tR\x02ca\x12)\n" +
 	"\x11end_to_end_issuer\x18\a \x01(\tR\x0eendToEndIssuer\x12\x1a\n" +
-	"\baudience\x18\b \x01(\tR\baudience\"\x89\x05\n" +
+	"\baudience\x18\b \x01(\tR\baudience\"\xdb\x05\n" +
 	"\aBinding\x12\x16\n" +
 	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
@@ -791,7 +816,11 @@ const file_policy_proto_rawDesc = "" +
 	"\x13ignores_domain_case\x18\r \x01(\bR\x11ignoresDomainCase\x12\x1a\n" +
 	"\tmax_ttl_s\x18\x0e \x01(\x03R\amaxTtlS\x12\x1a\n" +
 	"\bperiodic\x18\x0f \x01(\bR\bperiodic\x12'\n" +
-	"\x0foldest_revision\x18\x10 \x01(\x04R\x0eoldestRevision\x1a9\n" +
+	"\x0foldest_revision\x18\x10 \x01(\x04R\x0eoldestRevision\x12\x1d\n" +
+	"\n" +
+	"expires_us\x18\x11 \x01(\x03R\texpiresUs\x12\x16\n" +
+	"\x06reason\x18\x12 \x01(\tR\x06reason\x12\x19\n" +
+	"\btoken_id\x18\x13 \x01(\tR\atokenId\x1a9\n" +
 	"\tCondition\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x1a4\n" +

@@ -237,7 +237,7 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 		return nil, err
 	}
 	protected := au.partitions.Protected()
-	if caller.Revision == s.Caller.Revision && slices.Equal(protected, s.Protected) {
+	if caller.HasRightsOf(s.Caller) && slices.Equal(protected, s.Protected) {
 		return s, nil
 	}
 	current := *s

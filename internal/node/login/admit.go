@@ -133,7 +133,9 @@ func issuersFor(named *auth.Issuer, policy *auth.Policy, t *jwt.Token) ([]*auth.
 // bindingsOf returns the named binding of an issuer, or without a name all of them.
 func bindingsOf(policy *auth.Policy, issuer *auth.Issuer, name string) []*auth.Binding {
 	if name == "" {
-		return lists.FilterMap(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) { return b, b.IssuerID == issuer.ID })
+		return lists.FilterMap(policy.Bindings(), func(b *auth.Binding) (*auth.Binding, bool) {
+			return b, b.IssuerID == issuer.ID && !b.IsTemporary()
+		})
 	}
 	if b := policy.BindingNamed(issuer.Name, name); b != nil && b.IssuerID == issuer.ID {
 		return []*auth.Binding{b}
@@ -197,7 +199,7 @@ func (a admitted) terms() auth.Terms {
 }
 
 // pass returns the pass that the bindings give for a JWT, at a revision of the settings and a format level.
-func (a admitted) pass(t *jwt.Token, settings uint64, level format.Level, key [ed25519.PublicKeySize]byte) *auth.Pass {
+func (a admitted) pass(t *jwt.Token, settings *auth.TokenSet, level format.Level, key [ed25519.PublicKeySize]byte) *auth.Pass {
 	first := a[0]
 	expiry, lease := a.terms().Lifetime().ForPass(time.Now())
 	pass := &auth.Pass{
@@ -209,12 +211,13 @@ func (a admitted) pass(t *jwt.Token, settings uint64, level format.Level, key [e
 		Others: lists.Map(a[1:], func(c candidate) auth.Admission {
 			return auth.Admission{BindingID: c.binding.ID, Revision: c.binding.Revision, Values: c.values}
 		}),
-		SettingsRevision: settings,
+		SettingsRevision: settings.Revision(),
 		Name:             first.name,
 		Key:              key,
 		ExpiresMicros:    expiry,
 		Lease:            lease,
 	}
+	pass.SetGroups(settings.Policy(), a.terms(), t.Claims)
 	pass.SetReplica(auth.ReplicaOf(t.Claims, first.name), level)
 	return pass
 }

@@ -67,7 +67,7 @@ func (d EndToEnd) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error
 	if err != nil {
 		return e2e.LoginTerms{Login: bindings.describe()}, withFixedTimeTexts(err)
 	}
-	pass := bindings.pass(a.jwt, settings.Revision(), d.s.partitions.Config().Level, [ed25519.PublicKeySize]byte{})
+	pass := bindings.pass(a.jwt, settings, d.s.partitions.Config().Level, [ed25519.PublicKeySize]byte{})
 	pass.ExpiresMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
 	stores := map[dsv.NodeID][]byte{}
 	for member, store := range d.s.partitions.SettledStores() {

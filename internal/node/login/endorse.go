@@ -88,6 +88,9 @@ func checkPass(policy *auth.Policy, pass *auth.Pass, terms auth.Terms, t *jwt.To
 	if pass.Replica != "" && pass.Replica != auth.ReplicaOf(t.Claims, pass.Name) {
 		return refusal(dsv.ReasonClaim, "the login token names another replica than the JWT")
 	}
+	if !pass.HasOnlyGroupsOf(t.Claims) {
+		return refusal(dsv.ReasonClaim, "the login token names a group that the JWT lacks")
+	}
 	lifetime := terms.Lifetime()
 	latest := now.Add(jwt.Leeway)
 	clocks := "the nodes"

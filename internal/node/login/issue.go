@@ -45,7 +45,7 @@ func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, err
 
 	fresh := auth.NewToken()
 	defer fresh.Secret.Wipe()
-	pass := bindings.pass(t, settings.Revision(), s.partitions.Config().Level, fresh.Public())
+	pass := bindings.pass(t, settings, s.partitions.Config().Level, fresh.Public())
 	request := &wire.Endorse{Pass: pass.Bytes(), UnsignedJwt: t.Unsigned, Key: first.key.Fingerprint[:]}
 	request.Proof = first.key.Prove(t, signature, jwt.Context{Cluster: s.member.ClusterID, Pass: request.Pass})
 	call := func(ctx context.Context, member dsv.NodeID) (*wire.Endorsement, error) {

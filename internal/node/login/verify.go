@@ -157,6 +157,9 @@ func (s *Service) verify(encoded string, active activeStore, carried ...auth.Ren
 	if chain.Pass != nil && chain.Pass.Replica != "" && !s.partitions.Config().Level.Has(format.Replicas) {
 		return nil, errLevelTooLow
 	}
+	if chain.Pass != nil && len(chain.Pass.Groups) > 0 && !s.partitions.Config().Level.Has(format.Temporary) {
+		return nil, errLevelTooLow
+	}
 	restore, err := s.lastRestore()
 	if err != nil {
 		return nil, err

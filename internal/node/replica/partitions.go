@@ -37,6 +37,7 @@ type Partitions struct {
 	control *partitionState
 	all     []*partitionState // the control topic, and then data
 	cache   *cache.Cache
+	ends    auth.Ends
 	demand  demand
 
 	protectedBefore dsv.Protected // by the CONFIGs that this store had applied before the start
@@ -75,8 +76,16 @@ func (ps *Partitions) PartitionOf(ns dsv.Namespace) dsv.Partition {
 	return cachedPartitionOf(ns, len(ps.data))
 }
 
-// Tokens returns the active tokens.
-func (ps *Partitions) Tokens() *auth.TokenSet { return ps.cache.Settings() }
+// Tokens returns the active tokens, and the other settings that are in force now.
+func (ps *Partitions) Tokens() *auth.TokenSet {
+	return ps.ends.InForce(ps.cache.Settings, ps.latestTime)
+}
+
+// latestTime returns the time by which temporary bindings end. It is never before the newest record of the control
+// topic, so a node whose clock is behind does not bring one back.
+func (ps *Partitions) latestTime() int64 {
+	return max(time.Now().UnixMicro(), ps.Head(commitlog.Control).AppendTime)
+}
 
 // Head returns the offset and the clocks of a partition.
 func (ps *Partitions) Head(p dsv.Partition) meta.Head { return ps.get(p).currentHead() }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/tests/kit/issuer"
 )
 
@@ -146,6 +147,19 @@ var accessLines = []line{
 		},
 		shows: []string{`"audiences"`, "a login: login:"},
 		lost:  map[*event]loss{restore: bindingsAreDeleted, releaseRestore: bindingsAreDeleted},
+	},
+	{
+		name:  "temporary bindings, and their ends",
+		level: format.Temporary.Since(),
+		write: func(c *cell) {
+			c.put("K", "one")
+			c.role()
+			c.grantFor("lasting", 24*time.Hour)
+			time.Sleep(time.Until(c.grantFor("ended", 5*time.Second)))
+		},
+		read:  func(r *reader) { r.try("lasting", "ended") },
+		shows: []string{"lasting: reads one", `"reason":"incident"`, "ended: 403"},
+		lost:  map[*event]loss{restore: bindingsAreDeleted},
 	},
 	{
 		name:  "deletions of roles, issuers and bindings",
@@ -321,6 +335,18 @@ func (c *cell) bindingOf(role string) dsv.Binding {
 		PolicyItem: dsv.PolicyItem{Name: role}, Issuer: c.name, Role: role,
 		Audiences: []string{"survival"}, Claims: map[string][]string{"sub": {subject}}, TTLSeconds: 3600,
 	}
+}
+
+// grantFor makes a token that has the cell's role for some time, and returns the end.
+func (c *cell) grantFor(name string, ttl time.Duration) time.Time {
+	token := c.issue(auth.TokenRequest{Name: c.name, Prefixes: []string{c.name}, Verbs: []string{"list"}})
+	c.tokens[name] = token.Text()
+	end := time.Now().Add(ttl)
+	c.set(auth.BindingSetting(dsv.Binding{
+		PolicyItem: dsv.PolicyItem{Name: c.name + name}, Issuer: auth.TokenIssuer, Token: token.ID, Role: c.name,
+		TTLSeconds: int64(ttl.Seconds()), Expires: dsv.Time{Time: end}, Reason: "incident",
+	}))
+	return end
 }
 
 func (c *cell) accessor(name string) string {

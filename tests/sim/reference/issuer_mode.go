@@ -41,7 +41,7 @@ func (m *Machine) keepsModesApart(key string, item *metapb.PolicyItem) bool {
 		b := each.GetBinding()
 		own := after["issuer:"+b.GetIssuerId()].GetIssuer()
 		switch {
-		case own == nil:
+		case own == nil, isTemporary(b):
 		case soleAudience(own) != "":
 			renewable := b.Role == "" && (b.MaxTtlS != 0 || b.Periodic)
 			if renewable || len(b.Audiences) != 1 || b.Audiences[0] != own.Audience {

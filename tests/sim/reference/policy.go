@@ -49,7 +49,12 @@ func (m *Machine) setItem(s *metapb.Setting) bool {
 	if s.Id[:8] != hex.EncodeToString(sum([]byte(path))[:4]) || m.itemID(s.Type, path) != old.GetId() {
 		return false
 	}
-	if b := item.GetBinding(); b != nil {
+	if b := item.GetBinding(); isTemporary(b) || isTemporary(old.GetBinding()) {
+		if old != nil || !m.completeTemporary(b) {
+			return false
+		}
+		m.deleteEnded()
+	} else if b != nil {
 		b.IssuerId = m.itemID("issuer", b.Issuer)
 		if b.IssuerId == "" || !m.findRoles(b.Role, &b.RoleId, b.Roles, &b.RoleIds) {
 			return false

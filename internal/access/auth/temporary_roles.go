@@ -1,0 +1,88 @@
+package auth
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+)
+
+// temporaryIndex has the temporary bindings of a TokenSet, each list with the latest end first. It is built on first use.
+type temporaryIndex struct {
+	once     sync.Once
+	all      []*Binding
+	byToken  map[string][]*Binding
+	byIssuer map[string][]*Binding // by the issuer's id
+}
+
+func (p *Policy) temporaries() *temporaryIndex {
+	index := &p.temporary
+	index.once.Do(func() {
+		for _, b := range All[*Binding]((*TokenSet)(p), BindingType) {
+			if b.IsTemporary() {
+				index.all = append(index.all, b)
+			}
+		}
+		slices.SortFunc(index.all, func(a, b *Binding) int {
+			return cmp.Or(cmp.Compare(b.ExpiresMicros, a.ExpiresMicros), cmp.Compare(a.ID, b.ID))
+		})
+		index.byToken = map[string][]*Binding{}
+		index.byIssuer = map[string][]*Binding{}
+		for _, b := range index.all {
+			if b.Token != "" {
+				index.byToken[b.Token] = append(index.byToken[b.Token], b)
+			} else {
+				index.byIssuer[b.IssuerID] = append(index.byIssuer[b.IssuerID], b)
+			}
+		}
+	})
+	return index
+}
+
+// addTemporaryRole gives the caller the role of a temporary binding, unless it has that role already.
+func (c *Caller) addTemporaryRole(policy *Policy, b *Binding) {
+	role := policy.Role(b.Roles[0].ID)
+	if role == nil || slices.ContainsFunc(c.Rights, func(s RuleSet) bool { return s.RoleID == role.ID }) {
+		return
+	}
+	set := role.RuleSet()
+	set.temporary = b
+	c.Rights = append(c.Rights, set)
+}
+
+// receives reports whether a pass with these terms gets the role of a temporary binding of its issuer.
+func (t Terms) receives(b *Binding, pass *Pass) bool {
+	first := t.Bindings[0]
+	// A prefix admin chooses the audience and the name claim of its bindings, so their logins prove nothing to others.
+	if first.RequiresExplicitLogin() && !OwnerOf(first.Name).Owns(b.Roles[0].Name) {
+		return false
+	}
+	wanted := b.Conditions[0]
+	if b.NameClaim != "" {
+		wanted.Values = []string{shortName(wanted.Values[0])}
+		wanted.ignoresDomainCase = isEmail(wanted.Claim)
+		return first.nameClaim() == b.NameClaim && wanted.Accepts(pass.Name)
+	}
+	provesGroup := func(c Condition) bool { return c.Claim == wanted.Claim && slices.Equal(c.Values, wanted.Values) }
+	isOnlyForGroup := func(own *Binding) bool { return slices.ContainsFunc(own.Conditions, provesGroup) }
+	return slices.ContainsFunc(t.Bindings, isOnlyForGroup) || pass.isInGroupOf(b)
+}
+
+// temporaryRoles describes the roles that the caller has from temporary bindings.
+func (c *Caller) temporaryRoles() []dsv.TemporaryRole {
+	return lists.FilterMap(c.Rights, func(s RuleSet) (dsv.TemporaryRole, bool) {
+		b := s.temporary
+		if b == nil {
+			return dsv.TemporaryRole{}, false
+		}
+		return dsv.TemporaryRole{Role: s.Role, Binding: b.Path(), Expires: dsv.TimeOf(b.ExpiresMicros), Reason: b.Reason}, true
+	})
+}
+
+// HasRightsOf reports whether two results of authenticating one token have the same rights. Within a revision of the
+// settings, rights change only in that a temporary role ends.
+func (c *Caller) HasRightsOf(earlier *Caller) bool {
+	return c.Revision == earlier.Revision && len(c.Rights) == len(earlier.Rights)
+}
