@@ -119,7 +119,9 @@ export const visit = (page, route) =>
   );
 export const button = (scope, name) => scope.getByRole("button", { name, exact: true });
 export const click = (scope, name) => button(scope, name).click();
-export const type = (scope, label, text) => scope.getByLabel(label, { exact: true }).last().fill(text);
+// Only a field counts, since a region of the page can have its label while the dialog is still opening.
+export const type = (scope, label, text) =>
+  scope.getByLabel(label, { exact: true }).and(scope.locator("input, textarea")).last().fill(text);
 export const row = (scope, hasText) => scope.locator("tbody tr").filter({ hasText });
 export const card = (page, name) => page.getByRole("region", { name, exact: true });
 export const settled = (page) => page.locator("[aria-busy]").first().waitFor({ state: "detached" });
