@@ -58,8 +58,10 @@ type InheritsResult struct {
 	Namespace Namespace   `json:"namespace"`
 	Recorded  bool        `json:"recorded"`
 	Inherits  []Namespace `json:"inherits"`
-	Keys      []KeyEffect `json:"keys"`             // of a dry run: the keys whose values change
-	Unused    []Namespace `json:"unused,omitempty"` // as in Environment
+	Keys      []KeyEffect `json:"keys"` // of a dry run: the keys whose values change
+	// Unused has, in a dry run, the layers that are no environment and have never had a secret. They may be misspelt, so
+	// the environment cannot be read with them.
+	Unused []Namespace `json:"unused,omitempty"`
 }
 
 // Environments lists recorded environments, by name.
@@ -106,8 +108,6 @@ type Environment struct {
 	// Missing has those of EnvironmentOptions.Keys that no layer has.
 	Missing []MissingKey `json:"missing,omitempty"`
 
-	// Unused has the lower layers that are no environment and have never had a secret, so their names may be misspelt.
-	Unused []Namespace `json:"unused,omitempty"`
 	// Unchecked has the layers in which the client lacks the rights to apply EnvironmentOptions.Pinned, or to see that
 	// an unrecorded last layer has ever had a secret. It is empty in the answer of a node.
 	Unchecked []Namespace `json:"unchecked,omitempty"`

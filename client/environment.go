@@ -135,7 +135,8 @@ func (c *Client) Inheritance(ctx context.Context, ns dsv.Namespace, o *dsv.ReadO
 
 // SetInherits sets or removes the list of namespaces that ns inherits from. The token needs the right update on all in
 // and below ns, and read on every layer. It fails with [dsv.CodeReadersLockedOut] while a reader of ns may not read a
-// new layer. In end-to-end mode, a dry run does not check that. Of the options, only IdempotencyKey is used.
+// new layer. In end-to-end mode, a dry run does not check that. Unless ns is new, it fails with [dsv.CodeUnusedLayer] for
+// a layer that has never had a secret and is no environment. Of the options, only IdempotencyKey is used.
 func (c *Client) SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o *WriteOptions) (out dsv.InheritsResult, err error) {
 	const op = "set inherits"
 	if err := layers.CheckRequest(ns, r); err != nil {
@@ -164,15 +165,25 @@ func (c *Client) SetInherits(ctx context.Context, ns dsv.Namespace, r dsv.Inheri
 }
 
 func (c *Client) setInheritsAtHolders(ctx context.Context, ns dsv.Namespace, r dsv.InheritsRequest, o WriteOptions) (dsv.InheritsResult, error) {
-	out, err := atExtendedHolders(ctx, c, "set inherits", ns, func(ctx context.Context, h extendedHolders) (dsv.InheritsResult, error) {
-		return layers.Result(ns, r), h.SetInherits(ctx, ns, r, o)
-	})
-	if err != nil || !r.DryRun {
+	atHolders := func(r dsv.InheritsRequest) (dsv.InheritsResult, error) {
+		return atExtendedHolders(ctx, c, "set inherits", ns, func(ctx context.Context, h extendedHolders) (dsv.InheritsResult, error) {
+			return layers.Result(ns, r), h.SetInherits(ctx, ns, r, o)
+		})
+	}
+	trial := r
+	trial.DryRun = true
+	if out, err := atHolders(trial); err != nil {
 		return out, err
 	}
 	src := c.newLayerSource(dsv.EnvironmentOptions{}, false)
 	src.allowsUnprotected = true // This may be the request that takes such a layer out.
-	return layers.Plan(ctx, src, ns, r)
+	if r.DryRun {
+		return layers.Plan(ctx, src, ns, r)
+	}
+	if err := layers.CheckInUse(ctx, src, ns, r.Inherits); err != nil {
+		return dsv.InheritsResult{}, named(err, "set inherits", ns.String())
+	}
+	return atHolders(r)
 }
 
 // Environments returns the recorded environments that the token may list.

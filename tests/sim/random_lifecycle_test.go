@@ -49,7 +49,7 @@ func (r *run) lifecycleClient(ctx context.Context) {
 func (l *lifecycle) inherit() {
 	ns := pathOf("life/limited", "K").NS
 	r := dsv.InheritsRequest{Remove: l.keep == 1}
-	if l.keep > 2 {
+	if l.keep > 2 && len(l.versions) > 0 { // A layer must have had a secret.
 		r.Inherits = []dsv.Namespace{lifecyclePath.NS}
 	}
 	m := gateway.Meta{IdempotencyKey: fmt.Sprint("layers-", l.rnd.Uint64())}

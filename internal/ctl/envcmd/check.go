@@ -38,8 +38,7 @@ would refuse with any value: a secret that is missing, NODE_OPTIONS and the like
 without --allow, an unset ${VARIABLE}, or an enc().
 
 --strict also reads the values, to check their fields, their sizes, and whether
-they are safe inside a longer value. It warns of empty values, and fails if any
-layer has never had a secret.` + projectHelp + layersHelp + `
+they are safe inside a longer value. It warns of empty values.` + projectHelp + layersHelp + `
 
 Exit codes: 0 no fault was found; 1 the file has an error; 3 a secret or layer is
 missing; 4 access is denied; 5 a secret exists already.`,
@@ -53,13 +52,9 @@ missing; 4 access is denied; 5 a secret exists already.`,
 		if err != nil && got.References == nil {
 			return err
 		}
-		unused := e.Unused
 		printErr := printReferences(a, e, got.References)
 		if err == nil {
 			err = secretio.WithOutcome(o.dryRun(cmd.Context(), a, c, e, len(list) == 0), "dsvctl run would refuse it")
-		}
-		if o.strict && err == nil && len(unused) > 0 {
-			err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the layer "+unused[0].String()+" has never had a secret: correct its name, or store one there")
 		}
 		return cmp.Or(printErr, secretio.WithOutcome(err, "the template cannot be filled in"))
 	})

@@ -55,7 +55,6 @@ func (s *Scope) findLayers(ctx context.Context, c *client.Client, note output.No
 	}
 	s.layers = found.Layers
 	s.located = found.Keys
-	s.Unused = found.Unused
 	for _, key := range keys {
 		at := found.Keys[key]
 		s.addAbsent(key, at)

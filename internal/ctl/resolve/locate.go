@@ -12,9 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/output"
 )
 
-// UnusedWarning is the format of the warning for a lower layer that has never had a secret.
-const UnusedWarning = "WARNING: there is no secret in %s, and there never was: check the namespace"
-
 // Located is the cluster's answer about an environment, by key.
 type Located struct {
 	dsv.Environment
@@ -86,9 +83,6 @@ func (o Options) Locate(ctx context.Context, c *client.Client, note output.NoteF
 }
 
 func (o Options) warnOfLayers(note output.NoteFunc, env dsv.Environment) {
-	for _, layer := range env.Unused {
-		note(UnusedWarning, layer)
-	}
 	for _, layer := range env.Unchecked {
 		if o.Pinned && !o.At.IsZero() {
 			note("WARNING: without the list and history rights on %s, the result also includes secrets that were moved there after the time of --at", layer)

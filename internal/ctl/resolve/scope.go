@@ -39,9 +39,6 @@ type Scope struct {
 
 	WithMarks bool // also find out which values are marked as no secret; see [Scope.Mark]
 
-	// Unused has the lower layers that the last read has found never to have had a secret.
-	Unused []dsv.Namespace
-
 	overlays  []overlay                      // see [File.Combine]
 	rotated   map[relativeVersion]uint64     // see findRotated
 	layers    []dsv.Namespace                // see [Scope.Layers]

@@ -112,7 +112,7 @@ func (o *ReadOptions) WarnIfUnused(ctx context.Context, a *cmdutil.App, c *clien
 	}
 	page, err := c.List(ctx, ns, &dsv.ListOptions{Limit: 1, Deleted: true, SyncMarks: true, Consistency: o.Consistency})
 	if err == nil && len(page.Names) == 0 && page.Next == "" {
-		a.Note(resolve.UnusedWarning, ns)
+		a.Note("WARNING: there is no secret in %s, and there never was: check the namespace", ns)
 	}
 }
 

@@ -47,9 +47,11 @@ func (r renaming) apply(e dsv.Inheritance) (dsv.Inheritance, error) {
 	return renamed, nil
 }
 
-// environments returns the recorded environments in the source.
+// environments returns the recorded environments in the source. Those that inherit nothing come first, since a layer
+// without secrets must be recorded before its heirs.
 func (r renaming) environments(ctx context.Context) ([]dsv.Inheritance, error) {
 	all, err := r.source.Client.Environments(ctx, dsv.EnvironmentsOptions{Below: r.source.Namespace})
+	slices.SortStableFunc(all.Environments, func(a, b dsv.Inheritance) int { return min(len(a.Inherits), 1) - min(len(b.Inherits), 1) })
 	return slices.DeleteFunc(all.Environments, func(e dsv.Inheritance) bool { return !r.source.Covers(e.Namespace) }), err
 }
 

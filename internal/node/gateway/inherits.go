@@ -64,10 +64,15 @@ func (sec *Secrets) SetInherits(
 	}
 	if r.DryRun {
 		s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "dry run of inherits"})
-		err = sec.newLayeredRead(s, dsv.EnvironmentOptions{}, false).run(ctx, append(slices.Clone(r.Inherits), ns), func(src *layerSource) (err error) {
-			out, err = layers.Plan(ctx, src, ns, r)
-			return err
-		})
+	}
+	err = sec.newLayeredRead(s, dsv.EnvironmentOptions{}, false).run(ctx, append(slices.Clone(r.Inherits), ns), func(src *layerSource) (err error) {
+		if !r.DryRun {
+			return layers.CheckInUse(ctx, src, ns, r.Inherits)
+		}
+		out, err = layers.Plan(ctx, src, ns, r)
+		return err
+	})
+	if err != nil || r.DryRun {
 		return out, err
 	}
 	req := sec.newRequest(s, ns, nil, m)

@@ -141,10 +141,34 @@ func Plan(ctx context.Context, src Source, ns dsv.Namespace, r dsv.InheritsReque
 			out.Keys = append(out.Keys, e)
 		}
 	}
-	env := dsv.Environment{Namespace: ns}
-	err = after.checkUnused(ctx, &env)
-	out.Unused = env.Unused
+	out.Unused, err = unusedAmong(ctx, src, r.Inherits)
 	return out, err
+}
+
+// CheckInUse refuses a list that would make the reads of a namespace in use fail, because a layer may be misspelt. A new
+// namespace can get its list before the layers get their secrets.
+func CheckInUse(ctx context.Context, src Source, ns dsv.Namespace, inherits []dsv.Namespace) error {
+	unused, err := unusedAmong(ctx, src, inherits)
+	if err != nil || len(unused) == 0 {
+		return err
+	}
+	if isNew, err := isUnused(ctx, src, ns); isNew || err != nil && dsv.KindOf(err) != dsv.KindDenied {
+		return err
+	}
+	return UnusedLowerLayer(unused[0])
+}
+
+func unusedAmong(ctx context.Context, src Source, layers []dsv.Namespace) (unused []dsv.Namespace, _ error) {
+	for _, layer := range layers {
+		isNew, err := isUnused(ctx, src, layer)
+		if err != nil && dsv.KindOf(err) != dsv.KindDenied {
+			return nil, err
+		}
+		if isNew {
+			unused = append(unused, layer)
+		}
+	}
+	return unused, nil
 }
 
 // Result returns the result of a request that was carried out.

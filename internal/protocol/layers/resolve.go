@@ -131,8 +131,8 @@ func (s *search) lookIn(ctx context.Context, layer dsv.Namespace) error {
 	return nil
 }
 
-// checkUnused looks for layers whose names may be misspelt. Unless the list is recorded, it refuses them, because their
-// overrides would be missing, and a program would start on shared values.
+// checkUnused refuses layers whose names may be misspelt, because their overrides would be missing, and a program would
+// start on shared values.
 func (s *search) checkUnused(ctx context.Context, env *dsv.Environment) error {
 	if len(s.layers) == 1 {
 		return nil
@@ -153,10 +153,8 @@ func (s *search) checkUnused(ctx context.Context, env *dsv.Environment) error {
 			return dsv.E(dsv.KindNotFound, dsv.CodeUnusedLayer, fmt.Sprintf(
 				"the last layer %s has never had a secret: check its name. If it is to have none, run dsvctl ns inherit %[1]s %s",
 				layer, strings.ReplaceAll(Join(s.layers[:len(s.layers)-1]), ",", " ")))
-		case !s.recorded:
-			return UnusedLowerLayer(layer)
 		default:
-			env.Unused = slices.Insert(env.Unused, 0, layer)
+			return UnusedLowerLayer(layer)
 		}
 	}
 	return nil
@@ -183,10 +181,14 @@ func (s *search) isUnused(ctx context.Context, layer dsv.Namespace) (bool, error
 	if len(s.listed[layer]) > 0 {
 		return false, nil
 	}
-	if isUnused, err := s.src.IsUnused(ctx, layer); err != nil || !isUnused {
+	return isUnused(ctx, s.src, layer)
+}
+
+func isUnused(ctx context.Context, src Source, layer dsv.Namespace) (bool, error) {
+	if hasNone, err := src.IsUnused(ctx, layer); err != nil || !hasNone {
 		return false, err
 	}
-	record, err := s.src.Inheritance(ctx, layer)
+	record, err := src.Inheritance(ctx, layer)
 	return err == nil && !record.Recorded, err
 }
 

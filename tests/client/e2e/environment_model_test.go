@@ -68,7 +68,7 @@ func (m *layersModel) read(ns dsv.Namespace, given []dsv.Namespace, only string)
 	if slices.ContainsFunc(needed, func(layer dsv.Namespace) bool { return !m.mayRead(layer) }) {
 		return refusedForRights
 	}
-	if !isRecorded && len(lower) > 0 && slices.ContainsFunc(stack, m.looksMisspelt) {
+	if len(lower) > 0 && slices.ContainsFunc(stack, m.looksMisspelt) {
 		return refusedAsUnused
 	}
 	values := map[string]string{}
@@ -135,8 +135,12 @@ func (m *layersModel) locksOut(ns dsv.Namespace, inherits []dsv.Namespace) bool 
 
 // looksMisspelt reports whether the reader sees that a layer has never had a secret or a record.
 func (m *layersModel) looksMisspelt(ns dsv.Namespace) bool {
+	return m.mayRead(ns) && m.isNew(ns)
+}
+
+func (m *layersModel) isNew(ns dsv.Namespace) bool {
 	_, isEnvironment := m.records[ns]
-	return m.mayRead(ns) && !m.wasUsed(ns) && !isEnvironment
+	return !m.wasUsed(ns) && !isEnvironment
 }
 
 func (m *layersModel) wasUsed(ns dsv.Namespace) bool {

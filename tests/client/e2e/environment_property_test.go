@@ -186,8 +186,13 @@ func (h *history) moveAway(p dsv.Path) {
 func (h *history) record(ns dsv.Namespace, inherits []dsv.Namespace) {
 	h.note("inherit", append(slices.Clone(inherits), ns)...)
 	_, err := h.c.SetInherits(h.Context(), ns, dsv.InheritsRequest{Inherits: inherits}, nil)
-	if h.model.locksOut(ns, inherits) {
+	isMisspelt := !h.model.isNew(ns) && slices.ContainsFunc(inherits, h.model.isNew)
+	if h.model.locksOut(ns, inherits) && (!isMisspelt || !h.c.EndToEnd()) { // An end-to-end client checks the names first.
 		wantError(h.T, err, dsv.CodeReadersLockedOut)
+		return
+	}
+	if isMisspelt {
+		wantError(h.T, err, dsv.CodeUnusedLayer)
 		return
 	}
 	h.ok(nil, err)

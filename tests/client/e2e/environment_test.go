@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"path"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -221,28 +220,43 @@ func TestAnEarlierTimeHasItsOwnLayersAndVersions(t *testing.T) {
 func TestALastLayerThatNeverHadASecretMustBeRecorded(t *testing.T) {
 	eachWay(t, func(s *shop) {
 		s.put(s.base, "K")
+		s.use(s.team)
 		for _, o := range []*dsv.EnvironmentOptions{s.options(), s.options("K")} {
-			env, err := s.c.Environment(s.Context(), s.own, o)
-			if s.given != nil {
-				wantError(s.T, err, dsv.CodeUnusedLayer, s.own.String())
-			} else if err != nil || !slices.Equal(env.Unused, []dsv.Namespace{s.team}) {
-				s.Errorf("got %+v and %v", env, err)
+			if s.given == nil {
+				s.want(o, "K=base")
+				continue
 			}
+			_, err := s.c.Environment(s.Context(), s.own, o)
+			wantError(s.T, err, dsv.CodeUnusedLayer, s.own.String())
 		}
 	})
 }
 
-func TestALowerLayerThatNeverHadASecretIsRefusedUnlessRecorded(t *testing.T) {
+func TestALowerLayerThatNeverHadASecretIsRefused(t *testing.T) {
 	eachWay(t, func(s *shop) {
 		s.put(s.base, "K")
 		s.put(s.own, "OWN")
-		if s.given != nil {
-			_, err := s.c.Environment(s.Context(), s.own, s.options("K"))
+		for _, o := range []*dsv.EnvironmentOptions{s.options(), s.options("K")} {
+			_, err := s.c.Environment(s.Context(), s.own, o)
 			wantError(s.T, err, dsv.CodeUnusedLayer, s.team.String())
-			s.use(s.team)
 		}
+		s.use(s.team)
 		s.want(s.options(), "K=base OWN=own")
 	})
+}
+
+func TestANamespaceInUseCannotRecordAMisspeltLayer(t *testing.T) {
+	for root, c := range map[string]*client.Client{"open": ordinary(t), "safe": endToEnd(t)} {
+		s := newShop(t, c, root)
+		s.put(s.base, "K")
+		s.put(s.own, "OWN")
+		_, err := c.SetInherits(t.Context(), s.own, dsv.InheritsRequest{Inherits: s.given}, nil)
+		wantError(t, err, dsv.CodeUnusedLayer, s.team.String())
+		s.want(nil, "OWN=own")
+		must(c.SetInherits(t.Context(), s.team, dsv.InheritsRequest{}, nil))
+		s.inherit(s.given...)
+		s.want(nil, "K=base OWN=own")
+	}
 }
 
 func TestAnEffectSaysWhatAChangeWillDo(t *testing.T) {
@@ -276,6 +290,7 @@ func TestAnEffectSaysWhatAChangeWillDo(t *testing.T) {
 
 func TestAWatchSeesEveryLayerAndTheList(t *testing.T) {
 	eachWay(t, func(s *shop) {
+		s.use(s.team)
 		cursor := must(s.c.WatchEnvironment(s.Context(), s.own, s.given, "")).Cursor
 		next := func() dsv.EnvironmentChanges {
 			for {
@@ -337,6 +352,7 @@ func TestATemplateReadsThroughRecordedLayers(t *testing.T) {
 		s.put(s.own, "B", "LOST")
 		must(c.Put(t.Context(), in(s.base, "A"), text("second"), nil))
 		must(c.Purge(t.Context(), in(s.own, "LOST"), nil))
+		s.use(s.team)
 		s.inherit(s.given...)
 		file := fmt.Sprintf("A=secret(A)\nOLD=secret(A@-1)\nB=secret(B)\nOWN=secret(%s:A | default \"none\")\nC=enc('new')\n", s.own)
 		got, err := c.Env(t.Context(), s.own, dsv.EnvRequest{Text: []byte(file)}, nil)
