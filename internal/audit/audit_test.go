@@ -21,8 +21,9 @@ import (
 // The parts share one cluster, and those that damage it come last.
 func TestAuditLog(t *testing.T) {
 	long.Slow(t)
-	w := start(t, cluster.Options{})
+	w := start(t, cluster.Options{Configure: behindProxies})
 	t.Run("questions", w.queries)
+	t.Run("addresses", w.addresses)
 	t.Run("rights", w.rights)
 	t.Run("batches", w.batches)
 	t.Run("logins and secrecy", w.loginsAndSecrecy)

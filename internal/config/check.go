@@ -182,6 +182,9 @@ func checkAPI(f *Faults, api APIConfig) {
 	between(f, "api.request_timeout", api.RequestTimeout, 100*time.Millisecond, maxRequestTimeout)
 	between(f, "api.max_in_flight", api.MaxInFlight, 1, 1<<20)
 	between(f, "api.drain", api.Drain, 0, time.Minute)
+	checkProxies(f, "api.proxy_protocol_from", api.ProxyProtocolFrom)
+	checkProxies(f, "api.forwarded_for_from", api.ForwardedForFrom)
+	checkProxiesApart(f, api)
 }
 
 func checkLog(f *Faults, l LogConfig) {

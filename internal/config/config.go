@@ -77,6 +77,10 @@ type APIConfig struct {
 	// How long a stopping node reports "not ready" and still serves, so that load balancers remove it
 	// first: 0s to 1m.
 	Drain time.Duration `yaml:"drain,omitempty"`
+	// Addresses or ranges of the load balancers that pass TLS through, and name their clients by the PROXY protocol.
+	ProxyProtocolFrom Networks `yaml:"proxy_protocol_from,omitempty,flow"`
+	// Addresses or ranges of the load balancers that end TLS, and append their clients to `X-Forwarded-For`.
+	ForwardedForFrom Networks `yaml:"forwarded_for_from,omitempty,flow"`
 	// Serve only the native API, and not Vault's.
 	DisableVault bool `yaml:"disable_vault,omitempty"`
 	// Refuse clients that lack TLS 1.3. Otherwise they get TLS 1.2, with forward secrecy and AEAD ciphers only.

@@ -107,8 +107,12 @@ func (n *Node) newAPI() *api.Server {
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
-		Protocols:      n.protocols(),
-		EndToEnd:       n.endToEndProtocol(),
+		Proxies: api.Proxies{
+			Protocol:     n.cfg.API.ProxyProtocolFrom.Prefixes(),
+			ForwardedFor: n.cfg.API.ForwardedForFrom.Prefixes(),
+		},
+		Protocols: n.protocols(),
+		EndToEnd:  n.endToEndProtocol(),
 		OtherProtocols: map[string]func(*tls.Conn, func()){
 			custodian.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.

@@ -109,5 +109,6 @@ func (s *Source) verifyJob(conn net.Conn, signedBy func(key []byte) bool) error 
 func isLocal(conn net.Conn) bool {
 	local, _, _ := net.SplitHostPort(conn.LocalAddr().String())
 	remote, _, err := net.SplitHostPort(conn.RemoteAddr().String())
-	return err == nil && (remote == local || net.ParseIP(remote).IsLoopback())
+	isRelayed := conn.RemoteAddr().Network() != conn.LocalAddr().Network() // Then it is an address as a proxy sees it.
+	return err == nil && !isRelayed && (remote == local || net.ParseIP(remote).IsLoopback())
 }

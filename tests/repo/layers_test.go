@@ -144,6 +144,7 @@ var owners = map[string][]string{
 	"github.com/hashicorp/memberlist":              {"internal/node/gossip"},
 	"github.com/hashicorp/vault":                   nil, // Except for shamir, this module is under the BUSL.
 	"github.com/hashicorp/vault/shamir":            {"internal/shard"},
+	"github.com/pires/go-proxyproto":               {"internal/node/api"},
 	"github.com/jackc/pgx":                         {"internal/store/postgres"},
 	"github.com/jackc/pgx/v5/pgconn":               {"internal/store/postgres", "internal/ctl/rotate/postgres"},
 	"github.com/klauspost/reedsolomon":             {"internal/shard"},

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -12,11 +11,9 @@ import (
 	"github.com/dsvault/dsv/internal/audit/readers"
 )
 
-// beginAudit creates the audit recorder of a request. It takes the client's address from the connection, because a
-// client can forge any header.
+// beginAudit creates the audit recorder of a request.
 func (c *Call) beginAudit() {
-	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
-	c.recorder = c.server.cfg.Audit.NewRecorder(address, c.ID)
+	c.recorder = c.server.cfg.Audit.NewRecorder(c.clientAddress(), c.ID)
 	if strings.HasSuffix(c.R.UserAgent(), readers.ScanAgent) {
 		c.recorder.MarkScan()
 	}
@@ -24,6 +21,8 @@ func (c *Call) beginAudit() {
 		c.R = c.R.WithContext(audit.WithRecorder(c.R.Context(), c.recorder))
 	}
 }
+
+func (c *Call) clientAddress() string { return c.server.cfg.Proxies.clientAddress(c.R) }
 
 // auditRefusedCaller names, in the audit record, the caller of a token that has expired, was revoked, or must not be
 // sent.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,7 +46,8 @@ const (
 type connLimiter struct {
 	unauthenticated limit.Conns
 	idle            limit.Conns
-	paused          atomic.Int64 // connections in throttle
+	paused          atomic.Int64   // connections in throttle
+	proxies         []netip.Prefix // see Proxies.Protocol
 }
 
 // wrap wraps a new connection in a clientConn, and counts it as unauthenticated.
@@ -59,7 +61,7 @@ func (l *connLimiter) wrap(raw net.Conn) net.Conn {
 	raw = dial.Direct(raw)
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	l.unauthenticated.Add(raw, host, maxUnauthenticated)
-	return &clientConn{Metered: limit.Meter(raw, readAllowance), host: host, limiter: l}
+	return &clientConn{Metered: limit.Meter(raw, readAllowance), host: host, limiter: l, isFromProxy: isAmong(host, l.proxies)}
 }
 
 func (l *connLimiter) remove(conn net.Conn) {
@@ -117,6 +119,11 @@ type clientConn struct {
 	authenticated  atomic.Bool // the current request has had a valid token
 	inFirstRequest atomic.Bool // the first request has not ended
 	value          atomic.Pointer[any]
+
+	isFromProxy bool
+	proxyHeader sync.Once // sets host, and the two fields below
+	relayed     net.Addr  // of the proxy's client, or nil
+	readAhead   []byte    // what came behind the header
 
 	mu      sync.Mutex
 	running int // authenticated requests

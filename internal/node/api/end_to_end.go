@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/ed25519"
 	"encoding/hex"
-	"net"
 	"net/http"
 	"strconv"
 
@@ -44,8 +43,7 @@ func (c *Call) sessionOfEndToEnd(credential string, key ed25519.PublicKey) (*gat
 // EndToEndLogin returns the part of the gateway that serves the steps of an end-to-end login on this connection.
 func (c *Call) EndToEndLogin() (gateway.EndToEndLogin, error) {
 	c.endToEnd = &gateway.EndToEndRequest{Key: e2e.PeerKey(c.R.TLS)}
-	address, _, _ := net.SplitHostPort(c.R.RemoteAddr)
-	return c.Gateway.EndToEnd.Login(c.endToEnd, address)
+	return c.Gateway.EndToEnd.Login(c.endToEnd, c.clientAddress())
 }
 
 // setEndToEndHeaders tells an end-to-end client which CONFIG and which log offset the response reflects.

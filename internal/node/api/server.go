@@ -49,6 +49,8 @@ type Config struct {
 	Log *slog.Logger
 	// Audit receives the audit records of requests. If it is nil, none are written.
 	Audit *audit.Log
+	// Proxies may tell the addresses of their clients.
+	Proxies Proxies
 	// Tracer traces the requests that need a gateway. With nil there are no traces.
 	Tracer *tracing.Tracer
 
@@ -81,6 +83,7 @@ func New(cfg Config) *Server {
 		quotas:   quotas{maxInFlight: int64(cfg.MaxInFlight), maxMemory: maxMemory},
 		duration: newDurationHistogram(),
 	}
+	s.conns.proxies = cfg.Proxies.Protocol
 	s.router = newRouter(cfg.Protocols, s.serve)
 	s.http = &http.Server{
 		Handler:           s.withEndToEnd(s.Handler()),
