@@ -74,7 +74,7 @@ type AuditFilter struct {
 	Caller    string // an id such as "token:0123456789abcdef", or the name of a token or login
 	Operation AuditOp
 	Outcome   string
-	Since     time.Time // counts from the beginning of its minute, since repetitions within a minute are merged
+	Since     time.Time // counts from the beginning of its minute; merged repetitions match if their last one does
 	Until     time.Time // exclusive
 }
 
@@ -110,7 +110,7 @@ func (f AuditFilter) Check() error {
 // AuditFacts are the fields that events and audit records have in common.
 type AuditFacts struct {
 	Time       Time    `json:"time"`  // of the first occurrence
-	Last       Time    `json:"last"`  // of the last one, which is in the same minute
+	Last       Time    `json:"last"`  // of the last one: in the same minute, or for a busy reader the same week
 	Count      uint64  `json:"count"` // of occurrences
 	Operation  AuditOp `json:"operation"`
 	Outcome    string  `json:"outcome"`
@@ -131,7 +131,7 @@ type AuditFacts struct {
 	Replica string `json:"replica,omitempty"`
 }
 
-// AuditEvent joins the audit records of all nodes about one action and its repetitions within a minute.
+// AuditEvent joins the audit records of all nodes about one action and its repetitions.
 type AuditEvent struct {
 	AuditFacts
 	Holders []NodeID `json:"holders,omitempty"` // the nodes that gave a shard

@@ -17,6 +17,10 @@ const (
 	// maxSums is how many summed records in a minute still name the caller and the namespace, once an account is over
 	// its budget.
 	maxSums = 8
+	// Each day, a caller's first minuteReads records of reads are folded by the minute, the next dayReads by the day,
+	// and all further ones by the week. So the first two kinds take a third of an account's default budget at most.
+	minuteReads = 500
+	dayReads    = 2000
 )
 
 // budgets keeps one caller from pushing the records of others out of the ring. It has a token bucket of bytes for each
@@ -25,6 +29,9 @@ type budgets struct {
 	maxBytes int64
 	keep     time.Duration
 	accounts map[accountKey]*account
+
+	today window
+	reads map[string]int // the records of reads that each caller has caused today
 }
 
 // accountKey identifies a budget. Failed logins have one apart from other unauthenticated requests, and an account's
@@ -56,6 +63,35 @@ func (b *budgets) accountFor(e *Entry) *account {
 	}
 	a.refill(b.keep)
 	return a
+}
+
+// foldLength counts a new record, and returns for how long its repetitions are to be folded.
+func (b *budgets) foldLength(e *Entry, now int64) int64 {
+	if !e.isRead() {
+		return Minute
+	}
+	if !b.today.has(now) {
+		b.today = windowAt(now, day)
+		b.reads = map[string]int{}
+	}
+	b.reads[e.Caller.ID]++
+	longest := b.keep.Microseconds() / cutShare
+	switch reads := b.reads[e.Caller.ID]; {
+	case reads > minuteReads+dayReads && week <= longest:
+		return week
+	case reads > minuteReads && day <= longest:
+		return day
+	}
+	return Minute
+}
+
+// isRead reports whether an entry is of an action that has succeeded and has changed nothing.
+func (e *Entry) isRead() bool {
+	switch e.Operation {
+	case dsv.AuditRead, dsv.AuditCompare, dsv.AuditMetadata, dsv.AuditList, dsv.AuditWatch:
+		return e.Outcome == ""
+	}
+	return false
 }
 
 // forgetIdle drops the accounts whose budget is full again.

@@ -242,6 +242,10 @@ func joinBounds(a, b *auditpb.Bounds) *auditpb.Bounds {
 		CompleteAt: max(a.GetCompleteAt(), b.GetCompleteAt()),
 		Unrecorded: JoinPeriods(a.GetUnrecorded(), b.GetUnrecorded()),
 		RolledBack: JoinPeriods(a.GetRolledBack(), b.GetRolledBack()),
+		LongFolds:  laterPeriod(a.GetLongFolds(), b.GetLongFolds()),
+		Restored:   a.GetRestored() || b.GetRestored(),
+
+		CountsRestored: a.GetCountsRestored() || b.GetCountsRestored(),
 	}
 }
 

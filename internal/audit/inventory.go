@@ -73,6 +73,7 @@ func (l *Log) ownChain(cluster Cluster) *storedChain {
 	name := l.nameOf(c)
 	bounds := l.periodsAsBounds()
 	bounds.First = l.originOf(name, c.Extent().Began, cluster).first
+	bounds.LongFolds = l.folds.longPeriod()
 	return &storedChain{name: name, chain: c, bounds: bounds}
 }
 
@@ -85,6 +86,8 @@ func (l *Log) inventory(cluster Cluster, q *auditpb.Inventory) *auditpb.Response
 		Holdings:    []*auditpb.Holding{own.holding()},
 		Heads:       slices.Collect(maps.Values(l.witness.newestHeads())),
 		TakesCopies: l.acceptsCopies(),
+
+		ExpiredUntil: l.expiredUntil.Load(),
 	}
 	r.Heads = append(r.Heads, l.witness.earlierRuns(NameOf(q.Asker))...)
 	r.Holdings[0].Forked = l.sender.forked.Load()

@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -45,6 +46,7 @@ func (l *Log) Close() {
 	if c := l.writer.chain.Load(); c != nil {
 		c.Close()
 	}
+	l.journals.close()
 	l.copies.close()
 	l.keys.wipe()
 }
@@ -53,9 +55,11 @@ func (l *Log) Close() {
 func (l *Log) shutdown() {
 	l.stop()
 	l.wg.Wait()
-	l.appendAll(append(l.folds.flush(noMinute), l.ownRecord(dsv.AuditStop, "")))
+	l.flush(anyWindow)
+	_, _ = l.appendAll([]*auditpb.Record{l.ownRecord(dsv.AuditStop, "")}) // The writer remembers a failure.
 	l.savePeriods()
 	l.writer.close()
+	l.syncJournals()
 }
 
 func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
@@ -63,14 +67,42 @@ func (l *Log) ownRecord(op dsv.AuditOp, detail string) *auditpb.Record {
 	return e.record(time.Now().UnixMicro())
 }
 
-// appendAll appends records one by one. It releases the lock between them, so that requests are not held up.
-func (l *Log) appendAll(records []*auditpb.Record) {
-	for _, r := range records {
-		if l.writer.lock() != nil {
-			return
+// appendAll appends records a few at a time, and releases the lock in between, so that requests are not held up.
+// It returns the sequence number of the last one.
+func (l *Log) appendAll(records []*auditpb.Record) (last uint64, _ error) {
+	const recordsPerWrite = 32
+	for some := range slices.Chunk(records, recordsPerWrite) {
+		if err := l.writer.lock(); err != nil {
+			return 0, err
 		}
-		_, _ = l.writer.append(r) // The writer remembers a failure.
+		first, err := l.writer.append(some...)
 		l.writer.unlock()
+		if err != nil {
+			return 0, err
+		}
+		last = first + uint64(len(some)) - 1
+	}
+	return last, nil
+}
+
+// flush closes the folds of some windows, and appends their counts.
+func (l *Log) flush(which func(window) bool) {
+	l.flushLock <- struct{}{}
+	defer func() { <-l.flushLock }()
+	if l.writer.lock() != nil {
+		return
+	}
+	closed := l.folds.close(which)
+	l.writer.unlock()
+	for _, s := range closed {
+		last, err := l.appendAll(s.counts())
+		switch {
+		case s.journal == nil, err == errClosed:
+		case err != nil:
+			l.writer.fail(err) // Opening the chain again takes the counts from the journal.
+		default:
+			l.journals.retire(s.journal, last)
+		}
 	}
 }
 
@@ -87,6 +119,9 @@ func (l *Log) openChain(again bool) {
 	if err == nil {
 		_, active, _ := c.Span()
 		l.startedEmpty.Store(active.Next() == 1)
+		if !l.inMemory.Load() {
+			l.loadKeep()
+		}
 		l.writer.chain.Store(c)
 	}
 	detail := ""
@@ -98,8 +133,12 @@ func (l *Log) openChain(again bool) {
 		l.writer.fail(err)
 		return
 	}
-	l.folds.flush(noMinute) // Their records may be gone.
+	l.folds.close(anyWindow) // Their records may be gone.
 	l.writer.failure.Store(nil)
+	if err := l.replayJournals(c); err != nil {
+		l.writer.fail(err)
+		return
+	}
 
 	l.sealedMu.Lock()
 	first := append(l.sealedRecords, l.ownRecord(dsv.AuditStart, detail))
@@ -154,6 +193,7 @@ func (l *Log) run(ctx context.Context) {
 			}
 		}
 		l.writer.sync()
+		l.syncJournals()
 		if !l.recover(ctx) {
 			return
 		}
@@ -183,11 +223,10 @@ func (l *Log) recover(ctx context.Context) bool {
 	return true
 }
 
-// flushMinute appends the counts of the minute that is over, and lets old records expire.
+// flushMinute appends the counts of the windows that are over, and lets old records expire.
 func (l *Log) flushMinute() {
-	l.flushLock <- struct{}{}
-	l.appendAll(l.folds.flush(MinuteOf(time.Now().UnixMicro())))
-	<-l.flushLock
+	now := time.Now().UnixMicro()
+	l.flush(func(w window) bool { return !w.has(now) })
 	if l.inMemory.Load() && !l.cfg.Detached() {
 		l.openChain(true)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 	"github.com/dsvault/dsv/internal/audit/chain"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 // Config configures a Log. It has no defaults.
@@ -25,6 +26,8 @@ type Config struct {
 	Detached func() bool
 	// Room reports whether the disk can spare another file.
 	Room func() bool
+	// Level returns the cluster's format level, or 0 while that is not known.
+	Level func() format.Level
 
 	Keep         time.Duration
 	MaxBytes     int64
@@ -34,17 +37,18 @@ type Config struct {
 
 // Log is the audit log of one node. It is safe for concurrent use. A nil Log records nothing.
 type Log struct {
-	cfg     Config
-	keys    keyring
-	writer  *writer
-	folds   folds
-	budgets budgets // guarded by the writer's lock
-	witness witness
-	copies  copies
-	sender  sender
-	signed  atomic.Pointer[auditpb.Head] // the last head that it has signed
+	cfg      Config
+	keys     keyring
+	writer   *writer
+	folds    folds
+	journals journals
+	budgets  budgets // guarded by the writer's lock
+	witness  witness
+	copies   copies
+	sender   sender
+	signed   atomic.Pointer[auditpb.Head] // the last head that it has signed
 
-	flushLock chan struct{} // held while the counts of a minute are neither in folds nor in the chain
+	flushLock chan struct{} // held while counts are neither in folds nor in the chain
 
 	origin       atomic.Pointer[origin]
 	startedEmpty atomic.Bool // the chain had no record when it was opened
@@ -52,6 +56,8 @@ type Log struct {
 
 	unrecorded periodList // periods in which this node served requests that it could not record
 	rolledBack periodList // see checkOwnHeads
+
+	expiredUntil atomic.Int64 // see keepState
 
 	inMemory atomic.Bool
 	missed   atomic.Int64
@@ -78,7 +84,7 @@ func New(cfg Config) *Log {
 	return l
 }
 
-// Record returns nil once the operating system has each entry, or an earlier record of this minute that it repeats. With
+// Record returns nil once the operating system has each entry, or an occurrence in this minute that it repeats. With
 // Config.Sync it waits for the disk. After an error, the caller must not give a shard to a reader.
 //
 // The entries share one write. They must have the same GivenTo.
@@ -133,7 +139,7 @@ func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 	for i, e := range entries {
 		e.Count = max(e.Count, 1)
-		sequence, ok := l.folds.repeat(&foldKey{Entry: e.foldFields(), minute: MinuteOf(now)}, e.Count, now)
+		sequence, ok := l.folds.repeat(&foldKey{Entry: e.foldFields()}, e.Count, now)
 		highest = max(highest, sequence)
 		if !ok {
 			fresh = append(slices.Grow(fresh, len(entries)-i), e)
@@ -145,19 +151,22 @@ func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 // writeWithinBudget writes the entries that their callers' budgets allow, and summarizes the others. It returns the
 // highest sequence number, and must be called with the writer's lock.
 func (l *Log) writeWithinBudget(entries []Entry, now int64) (highest uint64, _ error) {
-	keys := make([]foldKey, 0, len(entries))
-	records := make([]*auditpb.Record, 0, len(entries))
+	firsts := make([]firstRecord, 0, len(entries))
+	var repetitions []repetition
 	for _, e := range entries {
-		key := foldKey{Entry: e.foldFields(), minute: MinuteOf(now)}
+		key := foldKey{Entry: e.foldFields()}
 		if sequence, ok := l.folds.repeat(&key, e.Count, now); ok { // Another request came first.
 			highest = max(highest, sequence)
+			continue
+		}
+		if ref, ok := l.folds.findLong(&key, now); ok {
+			repetitions = append(repetitions, repetition{ref, e.Count})
 			continue
 		}
 		r := e.record(now)
 		account := l.budgets.accountFor(&e)
 		if account.spend(costOf(r)) {
-			keys = append(keys, key)
-			records = append(records, r)
+			firsts = append(firsts, firstRecord{r, key, l.setFor(now, l.budgets.foldLength(&e, now), len(firsts))})
 			continue
 		}
 		sequence, err := l.summarize(e, account, now)
@@ -166,18 +175,43 @@ func (l *Log) writeWithinBudget(entries []Entry, now int64) (highest uint64, _ e
 		}
 		highest = max(highest, sequence)
 	}
-	if len(records) == 0 {
-		return highest, nil
+	repeated, err := l.writeRepetitions(repetitions, now)
+	if err != nil {
+		return 0, err
 	}
-	return l.write(keys, records)
+	written, err := l.write(firsts)
+	l.limitFolds(now)
+	return max(highest, repeated, written), err
+}
+
+// setFor returns the set for a new fold, to which up to waiting others are still to be added. Where there can be no
+// long fold, that is the set of the minute. It must be called with the writer's lock.
+func (l *Log) setFor(now, length int64, waiting int) *foldSet {
+	w := windowAt(now, length)
+	s := l.folds.setOf(w)
+	if !w.isLong() {
+		if s == nil {
+			s = l.folds.begin(w, nil)
+		}
+		return s
+	}
+	if s == nil && l.cfg.Level().Has(format.LongFolds) && !l.inMemory.Load() && l.cfg.Room() {
+		if j, err := l.createJournal(w); err == nil {
+			s = l.folds.begin(w, j)
+		}
+	}
+	if s == nil || len(s.folds)+waiting >= maxLongFolds {
+		return l.setFor(now, Minute, waiting)
+	}
+	return s
 }
 
 // summarize counts an entry in a summed record, because its account is over budget. It must be called with the writer's lock.
 func (l *Log) summarize(e Entry, account *account, now int64) (uint64, error) {
 	l.summed.Add(1)
-	key := &foldKey{Entry: e.perNamespace(), minute: MinuteOf(now), summed: true}
+	key := &foldKey{Entry: e.perNamespace(), summed: true}
 	sequence, ok := l.folds.repeat(key, e.Count, now)
-	if !ok && !account.spendSum(key.minute) {
+	if !ok && !account.spendSum(MinuteOf(now)) {
 		key.Entry = e.perAccount()
 		sequence, ok = l.folds.repeat(key, e.Count, now)
 	}
@@ -187,27 +221,46 @@ func (l *Log) summarize(e Entry, account *account, now int64) (uint64, error) {
 	r := key.record(now)
 	r.Count = e.Count
 	r.Summed = true
-	return l.write([]foldKey{*key}, []*auditpb.Record{r})
+	return l.write([]firstRecord{{r, *key, l.setFor(now, Minute, 0)}})
+}
+
+// firstRecord is the record that opens a fold.
+type firstRecord struct {
+	record *auditpb.Record
+	key    foldKey
+	set    *foldSet
 }
 
 // write appends the first record of each fold, and returns the sequence number of the last. It must be called with the
 // writer's lock.
-func (l *Log) write(keys []foldKey, records []*auditpb.Record) (sequence uint64, _ error) {
+func (l *Log) write(firsts []firstRecord) (sequence uint64, _ error) {
+	if len(firsts) == 0 {
+		return 0, nil
+	}
+	records := make([]*auditpb.Record, len(firsts))
+	for i, f := range firsts {
+		f.record.Until = f.set.recordedEnd()
+		records[i] = f.record
+	}
 	first, err := l.writer.append(records...)
 	if err != nil {
 		return 0, err
 	}
-	full := false
-	for i, r := range records {
+	for i, f := range firsts {
 		sequence = first + uint64(i)
-		full = l.folds.add(&keys[i], r, sequence)
-	}
-	if full {
-		for _, count := range l.folds.flush(noMinute) {
-			_, _ = l.writer.append(count) // The writer remembers a failure.
-		}
+		l.folds.add(f.set, &firsts[i].key, f.record, sequence)
 	}
 	return sequence, nil
+}
+
+// limitFolds closes the folds of a minute that has too many. It must be called with the writer's lock.
+func (l *Log) limitFolds(now int64) {
+	if s := l.folds.setOf(windowAt(now, Minute)); s == nil || len(s.folds) < maxFolds {
+		return
+	}
+	for _, s := range l.folds.close(isMinute) {
+		_, _ = l.writer.append(s.counts()...) // The writer remembers a failure.
+	}
 }
 
 // RecordSealed keeps an entry in memory until the log is opened. It is for the few events of unsealing, which happen
@@ -258,5 +311,5 @@ func (l *Log) Status() Status {
 
 // droppedEarly reports whether the records before the oldest segment should still be there.
 func (l *Log) droppedEarly(oldest *chain.Segment) bool {
-	return oldest.First > 1 && time.Since(time.UnixMicro(oldest.Since)) < l.cfg.Keep
+	return oldest.First > 1 && oldest.Since > l.expiredUntil.Load() && time.Since(time.UnixMicro(oldest.Since)) < l.cfg.Keep
 }

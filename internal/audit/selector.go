@@ -49,9 +49,23 @@ func newSelector(f *auditpb.Filter, scope Scope) *selector {
 	return s
 }
 
-// overlaps reports whether a segment has records of the times that are asked for.
+// overlaps reports whether a segment may have records of the times that are asked for.
 func (s *selector) overlaps(segment *chain.Segment) bool {
-	return segment.Count > 0 && segment.Newest >= s.since && segment.Oldest < s.until
+	return segment.Count > 0 && segment.Newest+week >= s.since && segment.Oldest-week < s.until
+}
+
+// within returns mayMatch for a segment. Outside the times that are asked for, only long folds can match.
+func (s *selector) within(segment *chain.Segment) func(uint64, chain.Tags) bool {
+	if segment.Newest >= s.since && segment.Oldest < s.until {
+		return s.mayMatch
+	}
+	return onlyLongFolds(s.mayMatch)
+}
+
+func onlyLongFolds(wanted func(uint64, chain.Tags) bool) func(uint64, chain.Tags) bool {
+	return func(sequence uint64, stored chain.Tags) bool {
+		return longFold.matches(parseTags(stored)) && wanted(sequence, stored)
+	}
 }
 
 // mayMatch is false only for records that do not match.
@@ -60,6 +74,9 @@ func (s *selector) mayMatch(_ uint64, stored chain.Tags) bool {
 	if t&summedBit != 0 {
 		return s.kind.matches(t)
 	}
+	if longFold.matches(t) { // It may be of any operation.
+		t = t&^operationBits | s.kind.value&operationBits
+	}
 	if !s.path.matches(t) || !s.kind.matches(t) {
 		return false
 	}
@@ -67,8 +84,12 @@ func (s *selector) mayMatch(_ uint64, stored chain.Tags) bool {
 	return ofCaller && slices.ContainsFunc(s.trees, func(p pattern) bool { return p.matches(t) })
 }
 
-func (s *selector) matches(r *auditpb.Record) bool {
-	inTime := s.since <= r.Time && r.Time < s.until
+// matches reports whether the filter selects a record. One whose occurrences began earlier counts as a whole.
+func (s *selector) matches(r *auditpb.Record) bool { return s.matchesUpTo(r, r.Time+r.Span) }
+
+// matchesUpTo is matches for a record whose last occurrence is at the given time.
+func (s *selector) matchesUpTo(r *auditpb.Record, last int64) bool {
+	inTime := s.since <= last && r.Time < s.until
 	return inTime && s.matchesKind(r) && s.matchesPath(r) && s.matchesCaller(r)
 }
 

@@ -149,7 +149,7 @@ func (l *Log) Leave() (uncopied uint64) {
 		return uncopied
 	}
 	l.sender.leavesUntil.Store(time.Now().Add(leaveDuration).UnixMicro())
-	l.appendAll(l.folds.flush(noMinute))
+	l.flush(anyWindow)
 	for began := time.Now(); ; {
 		if !l.sender.awaitRound(partTimeout) {
 			return max(l.Status().Uncopied, 1)

@@ -88,8 +88,8 @@ type responder struct {
 	ctx      context.Context
 	log      *Log
 	scope    Scope
-	node     dsv.NodeID               // the node that wrote the records
-	pending  func() []*auditpb.Record // returns the counts of repetitions that are not in the chain yet
+	node     dsv.NodeID                                // the node that wrote the records
+	pending  func(func(window) bool) []*auditpb.Record // returns the counts of repetitions that are not in the chain yet
 	chain    *chain.Chain
 	durable  chain.Head
 	segments []chain.Segment
@@ -114,8 +114,10 @@ func (l *Log) responderFor(ctx context.Context, scope Scope, q *auditpb.Request)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		counts := l.folds.pending()
-		pending = func() []*auditpb.Record { return counts }
+		if !q.GetSum().GetOpenFolds() {
+			counts := l.folds.pending(isMinute)
+			pending = func(func(window) bool) []*auditpb.Record { return counts }
+		}
 	}
 	a := l.newResponder(ctx, scope, l.cfg.Node, l.writer.chain.Load())
 	a.pending = pending
@@ -124,7 +126,7 @@ func (l *Log) responderFor(ctx context.Context, scope Scope, q *auditpb.Request)
 
 func (l *Log) newResponder(ctx context.Context, scope Scope, node dsv.NodeID, c *chain.Chain) *responder {
 	a := &responder{ctx: ctx, log: l, scope: scope, node: node, chain: c, durable: c.Durable(), began: time.Now()}
-	a.pending = func() []*auditpb.Record { return nil }
+	a.pending = func(func(window) bool) []*auditpb.Record { return nil }
 	a.segments = c.Segments()
 	a.Response = &auditpb.Response{Chain: a.segments[0].Chain[:], Since: c.Extent().Since}
 	return a

@@ -21,7 +21,7 @@ func CompareSortKeys(a, b *auditpb.SortKey) int {
 }
 
 // newest finds the newest records before a sort key. Clocks can be set back, so it goes by the times of the segments
-// and not by their order.
+// and not by their order. It includes the long folds that were open at the filter's Since, whatever their counts say.
 func (a *responder) newest(q *auditpb.Newest) {
 	node := a.node
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
@@ -42,8 +42,8 @@ func (a *responder) newest(q *auditpb.Newest) {
 			a.Horizon = &auditpb.SortKey{Time: s.Newest + 1}
 			return
 		}
-		_ = a.read(s, sel.mayMatch, func(r *auditpb.Record) bool {
-			if sel.matches(r) && CompareSortKeys(SortKeyOf(node, r), before) < 0 {
+		_ = a.read(s, sel.within(s), func(r *auditpb.Record) bool {
+			if sel.matchesUpTo(r, foldEnd(r)-1) && CompareSortKeys(SortKeyOf(node, r), before) < 0 {
 				a.Records = append(a.Records, r)
 			}
 			return true
@@ -81,28 +81,22 @@ func SubjectOf(node dsv.NodeID, r *auditpb.Record) Subject {
 // relatedWindow is how far apart the minutes of two records of one event can be.
 const relatedWindow = 2 * Minute
 
-// related finds the records of the same subjects in the minutes around the given ones, and the summed records of those minutes.
+// related finds the records of the same subjects whose windows are near those of the given ones, and the summed records
+// of the minutes around them.
 func (a *responder) related(q *auditpb.Related) {
-	type subjectAt struct {
-		Subject
-		minute int64
-	}
-	node := a.node
-	wanted := map[subjectAt]bool{}
-	var minutes []int64
+	wanted := map[Subject][]window{}
+	var all []window
 	secrets := map[tags]bool{}
 	for _, r := range q.To {
 		secrets[pattern{}.withSecret(r.Namespace, r.Key).value] = true
-		for offset := -relatedWindow; offset <= relatedWindow; offset += Minute {
-			minute := MinuteOf(r.Time) + offset
-			wanted[subjectAt{SubjectOf(node, r), minute}] = true
-			minutes = append(minutes, minute)
-		}
+		around := window{MinuteOf(r.Time) - relatedWindow, foldEnd(r) + relatedWindow}
+		subject := SubjectOf(a.node, r)
+		wanted[subject] = append(wanted[subject], around)
+		all = append(all, around)
 	}
-	slices.Sort(minutes)
-	near := func(from, to int64) bool {
-		i, _ := slices.BinarySearch(minutes, MinuteOf(from))
-		return i < len(minutes) && minutes[i] <= to
+	all = slices.Compact(all)
+	near := func(windows []window, from, to int64) bool {
+		return slices.ContainsFunc(windows, func(w window) bool { return w.from <= to && from < w.until })
 	}
 	mayMatch := func(_ uint64, stored chain.Tags) bool {
 		t := parseTags(stored)
@@ -110,19 +104,23 @@ func (a *responder) related(q *auditpb.Related) {
 	}
 	visible := newSelector(nil, a.scope)
 	take := func(r *auditpb.Record) bool {
-		isRelated := wanted[subjectAt{SubjectOf(node, r), MinuteOf(r.Time)}] || r.Summed && near(r.Time, r.Time)
+		isRelated := near(wanted[SubjectOf(a.node, r)], r.Time, foldEnd(r)-1) || r.Summed && near(all, r.Time, r.Time)
 		if isRelated && visible.matches(r) && !a.full() {
 			a.add(r)
 		}
 		return !a.full()
 	}
 
-	for _, r := range a.pending() {
+	for _, r := range a.pending(anyWindow) {
 		take(r)
 	}
 	for i := range a.segments {
-		if s := &a.segments[i]; near(s.Oldest, s.Newest) && !a.full() {
+		switch s := &a.segments[i]; {
+		case a.full():
+		case near(all, s.Oldest, s.Newest):
 			_ = a.read(s, mayMatch, take)
+		case near(all, s.Oldest-week, s.Newest+week):
+			_ = a.read(s, onlyLongFolds(mayMatch), take)
 		}
 	}
 	a.More = a.full()

@@ -20,9 +20,6 @@ func (a *responder) export(q *auditpb.Export) error {
 	limit := int(min(max(q.Limit, 1), dsv.MaxList))
 	sel := newSelector(q.Filter, a.scope)
 	passed := a.resumeAfter(q.After)
-	wanted := func(sequence uint64, t chain.Tags) bool {
-		return passed < sequence && sequence <= a.durable.Sequence && sel.mayMatch(sequence, t)
-	}
 	take := func(r *auditpb.Record) bool {
 		if sel.matches(r) {
 			a.add(r)
@@ -40,6 +37,10 @@ func (a *responder) export(q *auditpb.Export) error {
 			a.report(dsv.AuditLost, s.Since, fmt.Sprintf("records %d to %d are gone", passed+1, s.First-1))
 		}
 		if sel.overlaps(s) {
+			mayMatch := sel.within(s)
+			wanted := func(sequence uint64, t chain.Tags) bool {
+				return passed < sequence && sequence <= a.durable.Sequence && mayMatch(sequence, t)
+			}
 			if err := a.reportGap(s, a.read(s, wanted, take)); err != nil {
 				return err
 			}

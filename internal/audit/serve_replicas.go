@@ -56,7 +56,7 @@ func (a *responder) logins(q *auditpb.Logins) {
 
 	for i := range a.segments {
 		s := &a.segments[i]
-		if s.First < q.From || !sel.overlaps(s) {
+		if s.First < q.From || s.Newest < sel.since {
 			continue
 		}
 		if s.First > q.From && (a.outOfTime() || len(a.Logins) > MaxElements/4) {
@@ -65,7 +65,7 @@ func (a *responder) logins(q *auditpb.Logins) {
 		}
 		_ = a.read(s, mayMatch, take)
 	}
-	for _, r := range a.pending() {
+	for _, r := range a.pending(isMinute) {
 		take(r)
 	}
 }

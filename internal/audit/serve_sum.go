@@ -1,6 +1,9 @@
 package audit
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 )
@@ -62,6 +65,10 @@ func (a *responder) sum(q *auditpb.Sum) {
 		return true
 	}
 
+	if q.OpenFolds {
+		a.takeOpenFolds(q.From, take)
+		return
+	}
 	for i := range a.segments {
 		s := &a.segments[i]
 		if s.First < q.From || !sel.overlaps(s) {
@@ -71,11 +78,24 @@ func (a *responder) sum(q *auditpb.Sum) {
 			a.Resume = s.First
 			return
 		}
-		_ = a.read(s, sel.mayMatch, take)
+		_ = a.read(s, sel.within(s), take)
 	}
-	for _, r := range a.pending() {
+	for _, r := range a.pending(isMinute) {
 		if a.bytes < 2*maxResponseBytes { // Their first occurrences are counted even if these are left out.
 			take(r)
 		}
+	}
+}
+
+// takeOpenFolds passes on the counts of the long folds from a sequence number on, as many as fit into the response.
+func (a *responder) takeOpenFolds(from uint64, take func(*auditpb.Record) bool) {
+	counts := slices.DeleteFunc(a.pending(window.isLong), func(r *auditpb.Record) bool { return r.Repeats < from })
+	slices.SortFunc(counts, func(x, y *auditpb.Record) int { return cmp.Compare(x.Repeats, y.Repeats) })
+	for _, r := range counts {
+		if a.full() {
+			a.Resume = r.Repeats
+			return
+		}
+		take(r)
 	}
 }

@@ -63,13 +63,32 @@ func (p pattern) withTree(namespace string) pattern {
 	return p
 }
 
+// longFoldOperation takes the place of the operation in the tags of a long fold's records. A search must look for those
+// up to a week outside its period, and can then skip all others.
+const longFoldOperation = "long fold"
+
+var longFold = pattern{}.with(operationBits, longFoldOperation)
+
+// indexedTime returns the time by which a record's segment is found, and expires. The count of a long fold must be kept
+// as long as its last occurrence.
+func indexedTime(r *auditpb.Record) int64 {
+	if r.Until != 0 && r.Repeats != 0 {
+		return r.Time + r.Span
+	}
+	return r.Time
+}
+
 func tagsOf(r *auditpb.Record) (stored chain.Tags) {
+	operation := r.Operation
+	if r.Until != 0 {
+		operation = longFoldOperation
+	}
 	p := pattern{}.
 		withSecret(r.Namespace, r.Key).
 		withTree(r.Namespace).
 		with(callerBits, r.Caller).
 		with(nameBits, r.CallerName).
-		with(operationBits, r.Operation).
+		with(operationBits, operation).
 		withFlag(failedBit, r.Outcome != "").
 		withFlag(summedBit, r.Summed).
 		withFlag(repeatsBit, r.Repeats != 0)
@@ -83,5 +102,5 @@ func parseTags(stored chain.Tags) tags { return tags(binary.BigEndian.Uint64(sto
 func describe(record []byte) (int64, chain.Tags) {
 	r := new(auditpb.Record)
 	_ = wire.Unmarshal(record, r, 0) // This node has sealed it.
-	return r.Time, tagsOf(r)
+	return indexedTime(r), tagsOf(r)
 }

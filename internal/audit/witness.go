@@ -26,8 +26,8 @@ const (
 	headsFile = "heads"
 	// headTimeout is how long a member has to return its head.
 	headTimeout = time.Second
-	// headPeriods is the number of periods into which a witness divides Config.Keep: by default, days. For each period
-	// it keeps the last head of each run.
+	// headPeriods is the number of periods into which a witness divides Config.Keep. For each, it keeps the last head of
+	// each run.
 	headPeriods = 90
 	// maxRuns bounds the heads of one node in one period, so that restarts push no earlier head out.
 	maxRuns = 8

@@ -144,7 +144,7 @@ func (w *writer) append(records ...*auditpb.Record) (sequence uint64, err error)
 	}
 	encoded := make([]chain.Record, len(records))
 	for i, r := range records {
-		encoded[i] = chain.Record{Bytes: wire.Marshal(r), Time: r.Time, Tags: tagsOf(r)}
+		encoded[i] = chain.Record{Bytes: wire.Marshal(r), Time: indexedTime(r), Tags: tagsOf(r)}
 	}
 	sequence, err = w.chain.Load().Append(encoded...)
 	if err != nil {

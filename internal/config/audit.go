@@ -7,7 +7,7 @@ import (
 
 // AuditConfig configures the audit log, which is always on. Its files are in audit/ in the data directory.
 type AuditConfig struct {
-	// How long records are kept: 1h to 10 years. The default is 90 days.
+	// How long records are kept: 1h to 10 years. The default is 400 days.
 	Keep time.Duration `yaml:"keep,omitempty"`
 	// Most disk space for records: 4 MiB to 64 GiB. When it is used up, or the disk is nearly full, new records
 	// replace the oldest ones. The copies of other audit logs may take twice as much besides.
@@ -26,7 +26,7 @@ type AuditConfig struct {
 func (a AuditConfig) VerifyInterval() time.Duration { return cmp.Or(a.VerifyEvery, 24*time.Hour) }
 
 func defaultAudit() AuditConfig {
-	return AuditConfig{Keep: 90 * 24 * time.Hour, MaxBytes: 4 << 30, ReserveBytes: 64 << 20}
+	return AuditConfig{Keep: 400 * 24 * time.Hour, MaxBytes: 4 << 30, ReserveBytes: 64 << 20}
 }
 
 func checkAudit(f *Faults, a AuditConfig) {

@@ -62,5 +62,7 @@ const (
 	Inherits     Rule = 9 // A namespace may record the layers that it inherits from.
 	ChildScope   Rule = 9 // A child token may be narrowed to a namespace.
 	Temporary    Rule = 9 // A binding may be temporary, and a pass may name groups.
+	LongFolds    Rule = 9 // The audit log counts the repeated reads of a busy caller by the day or the week.
+	AuditBackups Rule = 9 // A backup has the node's audit log.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 )

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/base/metrics"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/node/peer"
 	"github.com/dsvault/dsv/internal/protocol/health"
@@ -32,11 +33,20 @@ func (n *Node) newAudit() *audit.Log {
 		Volume:       chain.Dir(filepath.Join(n.dir.path, auditName)),
 		Detached:     n.detached,
 		Room:         n.dir.hasRoomForAudit,
+		Level:        n.formatLevel,
 		Keep:         n.cfg.Audit.Keep,
 		MaxBytes:     int64(n.cfg.Audit.MaxBytes),
 		ReserveBytes: int64(n.cfg.Audit.ReserveBytes),
 		Sync:         n.cfg.Audit.Sync,
 	})
+}
+
+// formatLevel returns the cluster's level, or 0 while the node has no replica.
+func (n *Node) formatLevel() format.Level {
+	if rep := n.Replica(); rep != nil {
+		return rep.Partitions.Config().Level
+	}
+	return 0
 }
 
 func (n *Node) openAudit(ctx context.Context, root *keeper.Root, st store.Store) {

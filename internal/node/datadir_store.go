@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/control"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/keeper"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -72,15 +73,27 @@ func (d *dataDir) openStore(ctx context.Context, root *keeper.Root) (store.Backe
 	return st, nil
 }
 
-// restoreBackup loads the backup in the directory into st, and then deletes it. Without a backup it does nothing.
+// restoreBackup loads the backup in the directory into st. Without a backup it does nothing.
 func (d *dataDir) restoreBackup(ctx context.Context, st store.Store, backupKey dsv.Secret) error {
 	if d.memory || !exists(d.backupFile()) {
 		return nil
 	}
 	d.seal.set("reading the backup that it begins with")
-	err := d.retryWhileFull(ctx, func() error { return recovery.Restore(ctx, d.backupFile(), st, backupKey) })
+	return d.retryWhileFull(ctx, func() error { return recovery.Restore(ctx, d.backupFile(), st, backupKey) })
+}
+
+// finishRestore adds the audit log of the backup in the directory to log, and then deletes the backup. The secrets are
+// served even if their audit log cannot be restored.
+func (d *dataDir) finishRestore(ctx context.Context, log *audit.Log, backupKey dsv.Secret) error {
+	if d.memory || !exists(d.backupFile()) {
+		return nil
+	}
+	err := recovery.RestoreAudit(ctx, d.backupFile(), log, backupKey)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if err != nil {
-		return err
+		d.logger.Error("the audit log is not restored in full, so queries will report a gap. Keep the backup", "err", err)
 	}
 	return os.Remove(d.backupFile())
 }

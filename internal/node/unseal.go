@@ -99,6 +99,9 @@ func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts
 		return nil, generation, n.dir.withAdvice(err)
 	}
 	n.openAudit(ctx, root, o.store)
+	if err := n.dir.finishRestore(ctx, n.audit, o.backupKey); err != nil {
+		return nil, generation, err
+	}
 	n.openBackupLedger(ctx)
 	// The recovery protocol is answered from here on, since a rebuild of the log needs the stores of waiting nodes.
 	source := n.storeSource(o)

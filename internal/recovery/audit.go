@@ -16,6 +16,9 @@ func (s *Source) recordAudit(conn net.Conn, q *request, refusal error) {
 	switch q.Want {
 	case wantBackup:
 		e.Operation = dsv.AuditBackup
+	case wantSegments:
+		e.Operation = dsv.AuditBackup
+		e.Detail = "segments of the audit log"
 	case wantClose:
 		e.Detail = "close the log"
 	case Snapshot, Tail, Shards:

@@ -5,6 +5,7 @@ package recovery
 //   - The Header, as JSON.
 //   - The chunks of the store. A chunk is a nonce, and rows under AES-256-GCM. The nonce is an HMAC of the rows, so
 //     rows that have not changed give the same bytes in the next backup.
+//   - From format level 9 on, the chunks of the audit log: see backup_audit.go.
 //   - The seal: an HMAC of the SHA-256 of everything before it. So nobody without the key can drop chunks, or mix those
 //     of two backups.
 //   - The trailer: the SHA-256 of everything before it, and the member's signature of that. Otherwise anybody who can
@@ -65,6 +66,8 @@ type Header struct {
 	Coverage []byte `json:"coverage,omitempty"`
 	// Zones are those of the node's configuration. They are nil in backups up to release 0.4, and else empty at least.
 	Zones placement.Zones `json:"zones,omitzero"`
+	// Audit has the ids of the closed segments of the audit log, one after the other. See Segments.
+	Audit []byte `json:"audit,omitempty"`
 }
 
 // Shortfall describes what the backup may lack, as a phrase that follows the node's name. It is empty for a complete

@@ -25,11 +25,12 @@ type Reader struct {
 	trailer   []byte    // nil until it is read
 	digest    hash.Hash // of all frames so far, as the node sent them
 	frames    uint32    // how many were read after the header
+	archive   io.Writer // gets what Decrypt finds of the audit log
 }
 
 // NewReader reads the header of a backup, and verifies its CONFIGs.
 func NewReader(from io.Reader) (*Reader, error) {
-	r := &Reader{from: bufio.NewReaderSize(from, batchBytes), digest: sha256.New()}
+	r := &Reader{from: bufio.NewReaderSize(from, batchBytes), digest: sha256.New(), archive: io.Discard}
 	var err error
 	r.rawHeader, err = readFrame(r.from, maxHeader)
 	if err != nil {
@@ -79,13 +80,14 @@ func (r *Reader) next() ([]byte, error) {
 	return frame, writeFrame(r.digest, frame)
 }
 
-// verifyTrailer verifies the member's signature, and that nothing follows it.
+// verifyTrailer verifies the member's signature, and that nothing but segments of the audit log follows it.
 func (r *Reader) verifyTrailer() error {
 	sum, signature := r.trailer[:sha256.Size], r.trailer[sha256.Size:]
 	if !proof.Verify(r.memberKey, signature, proof.Backup, r.ClusterID, sum) {
 		return fmt.Errorf("the backup is not signed by %q: it is damaged, or somebody else has made it", r.Node)
 	}
-	if _, err := r.from.Peek(1); err == nil {
+	_, hasAttached := r.peekAttached()
+	if _, err := r.from.Peek(1); err == nil && !hasAttached {
 		return errors.New("the backup is damaged: there are bytes behind its end")
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/placement"
 	"github.com/dsvault/dsv/internal/protocol/proof"
@@ -121,6 +122,12 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 	}
 	h.Coverage = state.EncodeCoverage(coverage...)
 
+	var archive []byte
+	if conf.Level.Has(format.AuditBackups) {
+		archive, h.Audit = s.compressedArchive()
+		defer clear(archive)
+	}
+
 	key := s.Backup.Key
 	aead := backupCipher(key)
 	digest := sha256.New()
@@ -129,13 +136,20 @@ func (s *Source) writeBackup(w io.Writer, tx store.Txn, h *Header, mayWait bool)
 	if err := writeJSON(out, h); err != nil {
 		return err
 	}
+	writeChunk := func(plain []byte, purpose string) error {
+		nonce := mac(key, purpose+"nonce", plain)[:nonceSize:nonceSize]
+		return writeFrame(out, aead.Seal(nonce, nonce, plain, []byte(purpose)))
+	}
 	err = cutChunks(tx, key, func(rows []*metapb.Row) error {
-		plain := crypt.Must(proto.Marshal(&metapb.Chunk{Rows: rows}))
-		nonce := mac(key, "nonce", plain)[:nonceSize:nonceSize]
-		return writeFrame(out, aead.Seal(nonce, nonce, plain, nil))
+		return writeChunk(crypt.Must(proto.Marshal(&metapb.Chunk{Rows: rows})), "")
 	})
 	if err != nil {
 		return err
+	}
+	for piece := range slices.Chunk(archive, batchBytes) {
+		if err := writeChunk(piece, archivePurpose); err != nil {
+			return err
+		}
 	}
 	if err := state.Verify(tx, conf.Partitions); err != nil {
 		return err

@@ -37,15 +37,18 @@ type request struct {
 }
 
 // isForBackups reports whether the right to make backups is enough for the request.
-func (q *request) isForBackups() bool { return q.Want == wantBackup || q.Want == wantAdvice }
+func (q *request) isForBackups() bool {
+	return q.Want == wantBackup || q.Want == wantAdvice || q.Want == wantSegments
+}
 
 const (
-	wantReport  = "report"
-	wantBackup  = "backup"
-	wantAdvice  = "advice"  // see Client.Advise
-	wantBrokers = "brokers" // the Kafka on which the node would look for a rebuilt log
-	wantAudit   = "audit"   // see Client.HandOverAudit
-	wantClose   = "close"   // close the log with the CONFIG in the next frame
+	wantReport   = "report"
+	wantBackup   = "backup"
+	wantSegments = "segments" // of the audit log, whose ids are in the next frame
+	wantAdvice   = "advice"   // see Client.Advise
+	wantBrokers  = "brokers"  // the Kafka on which the node would look for a rebuilt log
+	wantAudit    = "audit"    // see Client.HandOverAudit
+	wantClose    = "close"    // close the log with the CONFIG in the next frame
 )
 
 // The kinds of rows that Client.Rows and Source.Rows deliver of a partition.

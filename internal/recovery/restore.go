@@ -24,7 +24,7 @@ const RestoreFile = "restore.dsvbackup"
 
 // Restore loads the backup at path into st, which then waits for a rebuilt log; see Follow. It refuses a store that is
 // in use, and can be repeated after an error or a crash. When it returns nil, all rows are on disk, and the caller may
-// delete the file.
+// delete the file after RestoreAudit.
 func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) error {
 	err := store.View(ctx, st, func(tx store.Txn) error {
 		g, generationErr := state.ReadGeneration(tx)
@@ -113,8 +113,16 @@ func (r *Reader) decryptChunks(key dsv.Secret, each func(*metapb.Chunk) error) e
 		if len(frame) < nonceSize {
 			return errors.New("a chunk is too short")
 		}
-		plain, err = aead.Open(plain, frame[:nonceSize], frame[nonceSize:], nil)
+		nonce, sealed := frame[:nonceSize], frame[nonceSize:]
+		if withRows, err := aead.Open(plain, nonce, sealed, nil); err == nil {
+			plain = withRows
+			continue
+		}
+		piece, err := aead.Open(nil, nonce, sealed, []byte(archivePurpose))
 		if err != nil {
+			return err
+		}
+		if _, err := r.archive.Write(piece); err != nil {
 			return err
 		}
 	}

@@ -123,6 +123,8 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 		return writeReport(conn, r, err)
 	case wantAudit:
 		return writeReport(conn, Report{Missing: int(min(s.Audit.Leave(), math.MaxInt32))}, nil)
+	case wantSegments:
+		return s.sendSegments(conn, stream)
 	case wantClose:
 		return writeReport(conn, Report{}, s.closeLog(conn))
 	case Snapshot, Tail, Shards:

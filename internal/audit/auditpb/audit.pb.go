@@ -42,6 +42,7 @@ type Record struct {
 	Detail        string                 `protobuf:"bytes,13,opt,name=detail,proto3" json:"detail,omitempty"`
 	Count         uint64                 `protobuf:"varint,14,opt,name=count,proto3" json:"count,omitempty"`
 	Repeats       uint64                 `protobuf:"varint,15,opt,name=repeats,proto3" json:"repeats,omitempty"` // the record whose further occurrences this one counts; both have the same time
+	Until         int64                  `protobuf:"varint,30,opt,name=until,proto3" json:"until,omitempty"`     // until when repetitions are counted with it; 0 for the end of its minute; from format level 9 on
 	Span          int64                  `protobuf:"varint,16,opt,name=span,proto3" json:"span,omitempty"`       // from time to the last occurrence
 	Summed        bool                   `protobuf:"varint,17,opt,name=summed,proto3" json:"summed,omitempty"`
 	Sequence      uint64                 `protobuf:"varint,18,opt,name=sequence,proto3" json:"sequence,omitempty"` // not stored; 0 for a count whose minute has not ended
@@ -185,6 +186,13 @@ func (x *Record) GetRepeats() uint64 {
 	return 0
 }
 
+func (x *Record) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 func (x *Record) GetSpan() int64 {
 	if x != nil {
 		return x.Span
@@ -224,6 +232,7 @@ type Head struct {
 	Time          int64                  `protobuf:"varint,6,opt,name=time,proto3" json:"time,omitempty"`          // of the newest record
 	Signature     []byte                 `protobuf:"bytes,7,opt,name=signature,proto3" json:"signature,omitempty"` // see package proof
 	Seen          int64                  `protobuf:"varint,8,opt,name=seen,proto3" json:"seen,omitempty"`          // when the witness got it, by the witness's clock; not signed
+	Restored      bool                   `protobuf:"varint,9,opt,name=restored,proto3" json:"restored,omitempty"`  // it came from a backup, so its record may be in none; not signed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +321,13 @@ func (x *Head) GetSeen() int64 {
 		return x.Seen
 	}
 	return 0
+}
+
+func (x *Head) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
 }
 
 // Heads is the file in which a witness keeps the heads of others.
@@ -959,7 +975,8 @@ type Sum struct {
 	Filter        *Filter                `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
 	BySecret      bool                   `protobuf:"varint,2,opt,name=by_secret,json=bySecret,proto3" json:"by_secret,omitempty"`
 	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
-	Replicas      *Replicas              `protobuf:"bytes,4,opt,name=replicas,proto3" json:"replicas,omitempty"` // without it, a caller's replicas share their tallies
+	Replicas      *Replicas              `protobuf:"bytes,4,opt,name=replicas,proto3" json:"replicas,omitempty"`                     // without it, a caller's replicas share their tallies
+	OpenFolds     bool                   `protobuf:"varint,5,opt,name=open_folds,json=openFolds,proto3" json:"open_folds,omitempty"` // only the counts of long folds that are not in the chain yet, which are otherwise left out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1020,6 +1037,13 @@ func (x *Sum) GetReplicas() *Replicas {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *Sum) GetOpenFolds() bool {
+	if x != nil {
+		return x.OpenFolds
+	}
+	return false
 }
 
 // Replicas asks for a tally of each replica. A record of a replica is left out unless it is dated since or later, or the
@@ -1418,13 +1442,16 @@ func (x *ChainName) GetChain() []byte {
 
 // Bounds is what is known of the times that a chain does not cover.
 type Bounds struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	First         bool                   `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`                             // the node has served nothing before it
-	CompleteAt    uint64                 `protobuf:"varint,2,opt,name=complete_at,json=completeAt,proto3" json:"complete_at,omitempty"` // the node served nothing more while this record was the last one of a copy
-	Unrecorded    []*Period              `protobuf:"bytes,3,rep,name=unrecorded,proto3" json:"unrecorded,omitempty"`                    // the node served requests that it could not record; the oldest first
-	RolledBack    []*Period              `protobuf:"bytes,4,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`  // the chain has lost its records, since its disk went back to an earlier state
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	First          bool                   `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`                                         // the node has served nothing before it
+	CompleteAt     uint64                 `protobuf:"varint,2,opt,name=complete_at,json=completeAt,proto3" json:"complete_at,omitempty"`             // the node served nothing more while this record was the last one of a copy
+	Unrecorded     []*Period              `protobuf:"bytes,3,rep,name=unrecorded,proto3" json:"unrecorded,omitempty"`                                // the node served requests that it could not record; the oldest first
+	RolledBack     []*Period              `protobuf:"bytes,4,rep,name=rolled_back,json=rolledBack,proto3" json:"rolled_back,omitempty"`              // the chain has lost its records, since its disk went back to an earlier state
+	LongFolds      *Period                `protobuf:"bytes,5,opt,name=long_folds,json=longFolds,proto3" json:"long_folds,omitempty"`                 // the node keeps counts from this period on its own disk alone, until the period ends
+	Restored       bool                   `protobuf:"varint,6,opt,name=restored,proto3" json:"restored,omitempty"`                                   // the copy came from a backup, and so the chain had no stop
+	CountsRestored bool                   `protobuf:"varint,7,opt,name=counts_restored,json=countsRestored,proto3" json:"counts_restored,omitempty"` // that backup also had the counts of long_folds
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Bounds) Reset() {
@@ -1483,6 +1510,27 @@ func (x *Bounds) GetRolledBack() []*Period {
 		return x.RolledBack
 	}
 	return nil
+}
+
+func (x *Bounds) GetLongFolds() *Period {
+	if x != nil {
+		return x.LongFolds
+	}
+	return nil
+}
+
+func (x *Bounds) GetRestored() bool {
+	if x != nil {
+		return x.Restored
+	}
+	return false
+}
+
+func (x *Bounds) GetCountsRestored() bool {
+	if x != nil {
+		return x.CountsRestored
+	}
+	return false
 }
 
 // Period is a span of time, without its end.
@@ -1768,20 +1816,21 @@ func (x *Part) GetHead() *Head {
 type Response struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Chain         []byte                 `protobuf:"bytes,1,opt,name=chain,proto3" json:"chain,omitempty"`
-	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`                                 // the node has dropped no later record
-	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`                             // some records could not be read
-	Records       []*Record              `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`                              // Newest, Related, Export; for Sum, one for each tally
-	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                   // Related, Export: not all records fit; Logins: some were only counted
-	Horizon       *SortKey               `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`                              // Newest: there may be more records before it
-	Resume        uint64                 `protobuf:"varint,7,opt,name=resume,proto3" json:"resume,omitempty"`                               // Sum, Logins, Check: the next value of from; 0 at the end
-	Bookmark      *Bookmark              `protobuf:"bytes,8,opt,name=bookmark,proto3" json:"bookmark,omitempty"`                            // Export
-	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`                            // Export, Check
-	Heads         []*Head                `protobuf:"bytes,10,rep,name=heads,proto3" json:"heads,omitempty"`                                 // Witnessed, OwnHead, Inventory; for Check, only sequence and hash
-	Checked       uint64                 `protobuf:"varint,11,opt,name=checked,proto3" json:"checked,omitempty"`                            // Check: how many records were read
-	Holdings      []*Holding             `protobuf:"bytes,12,rep,name=holdings,proto3" json:"holdings,omitempty"`                           // Inventory: the node's own chain, and then its copies; Part: that copy
-	TakesCopies   bool                   `protobuf:"varint,13,opt,name=takes_copies,json=takesCopies,proto3" json:"takes_copies,omitempty"` // Inventory
-	Diverged      bool                   `protobuf:"varint,14,opt,name=diverged,proto3" json:"diverged,omitempty"`                          // Part: it does not continue the copy
-	Logins        []*LastLogin           `protobuf:"bytes,15,rep,name=logins,proto3" json:"logins,omitempty"`                               // Logins
+	Since         int64                  `protobuf:"varint,2,opt,name=since,proto3" json:"since,omitempty"`                                    // the node has dropped no later record
+	Damaged       bool                   `protobuf:"varint,3,opt,name=damaged,proto3" json:"damaged,omitempty"`                                // some records could not be read
+	Records       []*Record              `protobuf:"bytes,4,rep,name=records,proto3" json:"records,omitempty"`                                 // Newest, Related, Export; for Sum, one for each tally
+	More          bool                   `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`                                      // Related, Export: not all records fit; Logins: some were only counted
+	Horizon       *SortKey               `protobuf:"bytes,6,opt,name=horizon,proto3" json:"horizon,omitempty"`                                 // Newest: there may be more records before it
+	Resume        uint64                 `protobuf:"varint,7,opt,name=resume,proto3" json:"resume,omitempty"`                                  // Sum, Logins, Check: the next value of from; 0 at the end
+	Bookmark      *Bookmark              `protobuf:"bytes,8,opt,name=bookmark,proto3" json:"bookmark,omitempty"`                               // Export
+	Problems      []*Problem             `protobuf:"bytes,9,rep,name=problems,proto3" json:"problems,omitempty"`                               // Export, Check
+	Heads         []*Head                `protobuf:"bytes,10,rep,name=heads,proto3" json:"heads,omitempty"`                                    // Witnessed, OwnHead, Inventory; for Check, only sequence and hash
+	Checked       uint64                 `protobuf:"varint,11,opt,name=checked,proto3" json:"checked,omitempty"`                               // Check: how many records were read
+	Holdings      []*Holding             `protobuf:"bytes,12,rep,name=holdings,proto3" json:"holdings,omitempty"`                              // Inventory: the node's own chain, and then its copies; Part: that copy
+	TakesCopies   bool                   `protobuf:"varint,13,opt,name=takes_copies,json=takesCopies,proto3" json:"takes_copies,omitempty"`    // Inventory
+	Diverged      bool                   `protobuf:"varint,14,opt,name=diverged,proto3" json:"diverged,omitempty"`                             // Part: it does not continue the copy
+	Logins        []*LastLogin           `protobuf:"bytes,15,rep,name=logins,proto3" json:"logins,omitempty"`                                  // Logins
+	ExpiredUntil  int64                  `protobuf:"varint,16,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"` // Inventory: older records may have expired under an earlier, shorter audit.keep
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1921,6 +1970,13 @@ func (x *Response) GetLogins() []*LastLogin {
 	return nil
 }
 
+func (x *Response) GetExpiredUntil() int64 {
+	if x != nil {
+		return x.ExpiredUntil
+	}
+	return 0
+}
+
 // LastLogin says when a replica has last logged in or renewed its login.
 type LastLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1974,6 +2030,136 @@ func (x *LastLogin) GetTime() int64 {
 	return 0
 }
 
+// Archive is what a backup has of a node's audit log, besides the closed segments.
+type Archive struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Chains        []*ArchivedChain       `protobuf:"bytes,1,rep,name=chains,proto3" json:"chains,omitempty"`
+	Counts        []*Record              `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty"`                                  // of the node's open folds
+	Heads         []*Head                `protobuf:"bytes,3,rep,name=heads,proto3" json:"heads,omitempty"`                                    // that the node keeps as a witness
+	ExpiredUntil  int64                  `protobuf:"varint,4,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"` // see Response
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Archive) Reset() {
+	*x = Archive{}
+	mi := &file_audit_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Archive) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Archive) ProtoMessage() {}
+
+func (x *Archive) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Archive.ProtoReflect.Descriptor instead.
+func (*Archive) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *Archive) GetChains() []*ArchivedChain {
+	if x != nil {
+		return x.Chains
+	}
+	return nil
+}
+
+func (x *Archive) GetCounts() []*Record {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *Archive) GetHeads() []*Head {
+	if x != nil {
+		return x.Heads
+	}
+	return nil
+}
+
+func (x *Archive) GetExpiredUntil() int64 {
+	if x != nil {
+		return x.ExpiredUntil
+	}
+	return 0
+}
+
+// ArchivedChain is a chain, or a copy of one, in an Archive.
+type ArchivedChain struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          *ChainName             `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Bounds        *Bounds                `protobuf:"bytes,2,opt,name=bounds,proto3" json:"bounds,omitempty"`
+	Segments      []*Part                `protobuf:"bytes,3,rep,name=segments,proto3" json:"segments,omitempty"` // the oldest first; those without frames are stored apart
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ArchivedChain) Reset() {
+	*x = ArchivedChain{}
+	mi := &file_audit_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ArchivedChain) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ArchivedChain) ProtoMessage() {}
+
+func (x *ArchivedChain) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ArchivedChain.ProtoReflect.Descriptor instead.
+func (*ArchivedChain) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ArchivedChain) GetName() *ChainName {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *ArchivedChain) GetBounds() *Bounds {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+func (x *ArchivedChain) GetSegments() []*Part {
+	if x != nil {
+		return x.Segments
+	}
+	return nil
+}
+
 // Problem is a dsv.AuditProblem.
 type Problem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1986,7 +2172,7 @@ type Problem struct {
 
 func (x *Problem) Reset() {
 	*x = Problem{}
-	mi := &file_audit_proto_msgTypes[25]
+	mi := &file_audit_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2184,7 @@ func (x *Problem) String() string {
 func (*Problem) ProtoMessage() {}
 
 func (x *Problem) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[25]
+	mi := &file_audit_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2197,7 @@ func (x *Problem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Problem.ProtoReflect.Descriptor instead.
 func (*Problem) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{25}
+	return file_audit_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Problem) GetKind() string {
@@ -2039,7 +2225,7 @@ var File_audit_proto protoreflect.FileDescriptor
 
 const file_audit_proto_rawDesc = "" +
 	"\n" +
-	"\vaudit.proto\x12\fdsv.audit.v1\"\xf2\x03\n" +
+	"\vaudit.proto\x12\fdsv.audit.v1\"\x88\x04\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x18\n" +
@@ -2058,11 +2244,12 @@ const file_audit_proto_rawDesc = "" +
 	"request_id\x18\f \x01(\tR\trequestId\x12\x16\n" +
 	"\x06detail\x18\r \x01(\tR\x06detail\x12\x14\n" +
 	"\x05count\x18\x0e \x01(\x04R\x05count\x12\x18\n" +
-	"\arepeats\x18\x0f \x01(\x04R\arepeats\x12\x12\n" +
+	"\arepeats\x18\x0f \x01(\x04R\arepeats\x12\x14\n" +
+	"\x05until\x18\x1e \x01(\x03R\x05until\x12\x12\n" +
 	"\x04span\x18\x10 \x01(\x03R\x04span\x12\x16\n" +
 	"\x06summed\x18\x11 \x01(\bR\x06summed\x12\x1a\n" +
 	"\bsequence\x18\x12 \x01(\x04R\bsequence\x12\x18\n" +
-	"\areplica\x18\x13 \x01(\tR\areplica\"\xb8\x01\n" +
+	"\areplica\x18\x13 \x01(\tR\areplica\"\xd4\x01\n" +
 	"\x04Head\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x10\n" +
@@ -2071,7 +2258,8 @@ const file_audit_proto_rawDesc = "" +
 	"\x04hash\x18\x05 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04time\x18\x06 \x01(\x03R\x04time\x12\x1c\n" +
 	"\tsignature\x18\a \x01(\fR\tsignature\x12\x12\n" +
-	"\x04seen\x18\b \x01(\x03R\x04seen\"1\n" +
+	"\x04seen\x18\b \x01(\x03R\x04seen\x12\x1a\n" +
+	"\brestored\x18\t \x01(\bR\brestored\"1\n" +
 	"\x05Heads\x12(\n" +
 	"\x05heads\x18\x01 \x03(\v2\x12.dsv.audit.v1.HeadR\x05heads\"\xb4\x01\n" +
 	"\x06Filter\x12\x1c\n" +
@@ -2113,12 +2301,14 @@ const file_audit_proto_rawDesc = "" +
 	"\x06before\x18\x02 \x01(\v2\x15.dsv.audit.v1.SortKeyR\x06before\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\rR\x05limit\"/\n" +
 	"\aRelated\x12$\n" +
-	"\x02to\x18\x01 \x03(\v2\x14.dsv.audit.v1.RecordR\x02to\"\x98\x01\n" +
+	"\x02to\x18\x01 \x03(\v2\x14.dsv.audit.v1.RecordR\x02to\"\xb7\x01\n" +
 	"\x03Sum\x12,\n" +
 	"\x06filter\x18\x01 \x01(\v2\x14.dsv.audit.v1.FilterR\x06filter\x12\x1b\n" +
 	"\tby_secret\x18\x02 \x01(\bR\bbySecret\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x122\n" +
-	"\breplicas\x18\x04 \x01(\v2\x16.dsv.audit.v1.ReplicasR\breplicas\"4\n" +
+	"\breplicas\x18\x04 \x01(\v2\x16.dsv.audit.v1.ReplicasR\breplicas\x12\x1d\n" +
+	"\n" +
+	"open_folds\x18\x05 \x01(\bR\topenFolds\"4\n" +
 	"\bReplicas\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x12\n" +
 	"\x04also\x18\x02 \x03(\x06R\x04also\"2\n" +
@@ -2138,7 +2328,7 @@ const file_audit_proto_rawDesc = "" +
 	"\x05asker\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x05asker\"5\n" +
 	"\tChainName\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
-	"\x05chain\x18\x02 \x01(\fR\x05chain\"\xac\x01\n" +
+	"\x05chain\x18\x02 \x01(\fR\x05chain\"\xa6\x02\n" +
 	"\x06Bounds\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\bR\x05first\x12\x1f\n" +
 	"\vcomplete_at\x18\x02 \x01(\x04R\n" +
@@ -2147,7 +2337,11 @@ const file_audit_proto_rawDesc = "" +
 	"unrecorded\x18\x03 \x03(\v2\x14.dsv.audit.v1.PeriodR\n" +
 	"unrecorded\x125\n" +
 	"\vrolled_back\x18\x04 \x03(\v2\x14.dsv.audit.v1.PeriodR\n" +
-	"rolledBack\"2\n" +
+	"rolledBack\x123\n" +
+	"\n" +
+	"long_folds\x18\x05 \x01(\v2\x14.dsv.audit.v1.PeriodR\tlongFolds\x12\x1a\n" +
+	"\brestored\x18\x06 \x01(\bR\brestored\x12'\n" +
+	"\x0fcounts_restored\x18\a \x01(\bR\x0ecountsRestored\"2\n" +
 	"\x06Period\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x03R\x04from\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9a\x02\n" +
@@ -2172,7 +2366,7 @@ const file_audit_proto_rawDesc = "" +
 	"\x06frames\x18\x06 \x01(\fR\x06frames\x12\x12\n" +
 	"\x04hash\x18\a \x01(\fR\x04hash\x12\x16\n" +
 	"\x06sender\x18\b \x01(\tR\x06sender\x12&\n" +
-	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xab\x04\n" +
+	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xd0\x04\n" +
 	"\bResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x18\n" +
@@ -2189,10 +2383,20 @@ const file_audit_proto_rawDesc = "" +
 	"\bholdings\x18\f \x03(\v2\x15.dsv.audit.v1.HoldingR\bholdings\x12!\n" +
 	"\ftakes_copies\x18\r \x01(\bR\vtakesCopies\x12\x1a\n" +
 	"\bdiverged\x18\x0e \x01(\bR\bdiverged\x12/\n" +
-	"\x06logins\x18\x0f \x03(\v2\x17.dsv.audit.v1.LastLoginR\x06logins\"9\n" +
+	"\x06logins\x18\x0f \x03(\v2\x17.dsv.audit.v1.LastLoginR\x06logins\x12#\n" +
+	"\rexpired_until\x18\x10 \x01(\x03R\fexpiredUntil\"9\n" +
 	"\tLastLogin\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x06R\areplica\x12\x12\n" +
-	"\x04time\x18\x02 \x01(\x03R\x04time\"I\n" +
+	"\x04time\x18\x02 \x01(\x03R\x04time\"\xbb\x01\n" +
+	"\aArchive\x123\n" +
+	"\x06chains\x18\x01 \x03(\v2\x1b.dsv.audit.v1.ArchivedChainR\x06chains\x12,\n" +
+	"\x06counts\x18\x02 \x03(\v2\x14.dsv.audit.v1.RecordR\x06counts\x12(\n" +
+	"\x05heads\x18\x03 \x03(\v2\x12.dsv.audit.v1.HeadR\x05heads\x12#\n" +
+	"\rexpired_until\x18\x04 \x01(\x03R\fexpiredUntil\"\x9a\x01\n" +
+	"\rArchivedChain\x12+\n" +
+	"\x04name\x18\x01 \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04name\x12,\n" +
+	"\x06bounds\x18\x02 \x01(\v2\x14.dsv.audit.v1.BoundsR\x06bounds\x12.\n" +
+	"\bsegments\x18\x03 \x03(\v2\x12.dsv.audit.v1.PartR\bsegments\"I\n" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x16\n" +
@@ -2210,34 +2414,36 @@ func file_audit_proto_rawDescGZIP() []byte {
 	return file_audit_proto_rawDescData
 }
 
-var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_audit_proto_goTypes = []any{
-	(*Record)(nil),    // 0: dsv.audit.v1.Record
-	(*Head)(nil),      // 1: dsv.audit.v1.Head
-	(*Heads)(nil),     // 2: dsv.audit.v1.Heads
-	(*Filter)(nil),    // 3: dsv.audit.v1.Filter
-	(*SortKey)(nil),   // 4: dsv.audit.v1.SortKey
-	(*Bookmark)(nil),  // 5: dsv.audit.v1.Bookmark
-	(*Cursor)(nil),    // 6: dsv.audit.v1.Cursor
-	(*Request)(nil),   // 7: dsv.audit.v1.Request
-	(*Newest)(nil),    // 8: dsv.audit.v1.Newest
-	(*Related)(nil),   // 9: dsv.audit.v1.Related
-	(*Sum)(nil),       // 10: dsv.audit.v1.Sum
-	(*Replicas)(nil),  // 11: dsv.audit.v1.Replicas
-	(*Logins)(nil),    // 12: dsv.audit.v1.Logins
-	(*Export)(nil),    // 13: dsv.audit.v1.Export
-	(*Check)(nil),     // 14: dsv.audit.v1.Check
-	(*Witnessed)(nil), // 15: dsv.audit.v1.Witnessed
-	(*OwnHead)(nil),   // 16: dsv.audit.v1.OwnHead
-	(*Inventory)(nil), // 17: dsv.audit.v1.Inventory
-	(*ChainName)(nil), // 18: dsv.audit.v1.ChainName
-	(*Bounds)(nil),    // 19: dsv.audit.v1.Bounds
-	(*Period)(nil),    // 20: dsv.audit.v1.Period
-	(*Holding)(nil),   // 21: dsv.audit.v1.Holding
-	(*Part)(nil),      // 22: dsv.audit.v1.Part
-	(*Response)(nil),  // 23: dsv.audit.v1.Response
-	(*LastLogin)(nil), // 24: dsv.audit.v1.LastLogin
-	(*Problem)(nil),   // 25: dsv.audit.v1.Problem
+	(*Record)(nil),        // 0: dsv.audit.v1.Record
+	(*Head)(nil),          // 1: dsv.audit.v1.Head
+	(*Heads)(nil),         // 2: dsv.audit.v1.Heads
+	(*Filter)(nil),        // 3: dsv.audit.v1.Filter
+	(*SortKey)(nil),       // 4: dsv.audit.v1.SortKey
+	(*Bookmark)(nil),      // 5: dsv.audit.v1.Bookmark
+	(*Cursor)(nil),        // 6: dsv.audit.v1.Cursor
+	(*Request)(nil),       // 7: dsv.audit.v1.Request
+	(*Newest)(nil),        // 8: dsv.audit.v1.Newest
+	(*Related)(nil),       // 9: dsv.audit.v1.Related
+	(*Sum)(nil),           // 10: dsv.audit.v1.Sum
+	(*Replicas)(nil),      // 11: dsv.audit.v1.Replicas
+	(*Logins)(nil),        // 12: dsv.audit.v1.Logins
+	(*Export)(nil),        // 13: dsv.audit.v1.Export
+	(*Check)(nil),         // 14: dsv.audit.v1.Check
+	(*Witnessed)(nil),     // 15: dsv.audit.v1.Witnessed
+	(*OwnHead)(nil),       // 16: dsv.audit.v1.OwnHead
+	(*Inventory)(nil),     // 17: dsv.audit.v1.Inventory
+	(*ChainName)(nil),     // 18: dsv.audit.v1.ChainName
+	(*Bounds)(nil),        // 19: dsv.audit.v1.Bounds
+	(*Period)(nil),        // 20: dsv.audit.v1.Period
+	(*Holding)(nil),       // 21: dsv.audit.v1.Holding
+	(*Part)(nil),          // 22: dsv.audit.v1.Part
+	(*Response)(nil),      // 23: dsv.audit.v1.Response
+	(*LastLogin)(nil),     // 24: dsv.audit.v1.LastLogin
+	(*Archive)(nil),       // 25: dsv.audit.v1.Archive
+	(*ArchivedChain)(nil), // 26: dsv.audit.v1.ArchivedChain
+	(*Problem)(nil),       // 27: dsv.audit.v1.Problem
 }
 var file_audit_proto_depIdxs = []int32{
 	1,  // 0: dsv.audit.v1.Heads.heads:type_name -> dsv.audit.v1.Head
@@ -2263,23 +2469,30 @@ var file_audit_proto_depIdxs = []int32{
 	18, // 20: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
 	20, // 21: dsv.audit.v1.Bounds.unrecorded:type_name -> dsv.audit.v1.Period
 	20, // 22: dsv.audit.v1.Bounds.rolled_back:type_name -> dsv.audit.v1.Period
-	18, // 23: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
-	19, // 24: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
-	18, // 25: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
-	19, // 26: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
-	1,  // 27: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
-	0,  // 28: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 29: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.SortKey
-	5,  // 30: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
-	25, // 31: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
-	1,  // 32: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
-	21, // 33: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
-	24, // 34: dsv.audit.v1.Response.logins:type_name -> dsv.audit.v1.LastLogin
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	20, // 23: dsv.audit.v1.Bounds.long_folds:type_name -> dsv.audit.v1.Period
+	18, // 24: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
+	19, // 25: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
+	18, // 26: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
+	19, // 27: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
+	1,  // 28: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
+	0,  // 29: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
+	4,  // 30: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.SortKey
+	5,  // 31: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
+	27, // 32: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
+	1,  // 33: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
+	21, // 34: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
+	24, // 35: dsv.audit.v1.Response.logins:type_name -> dsv.audit.v1.LastLogin
+	26, // 36: dsv.audit.v1.Archive.chains:type_name -> dsv.audit.v1.ArchivedChain
+	0,  // 37: dsv.audit.v1.Archive.counts:type_name -> dsv.audit.v1.Record
+	1,  // 38: dsv.audit.v1.Archive.heads:type_name -> dsv.audit.v1.Head
+	18, // 39: dsv.audit.v1.ArchivedChain.name:type_name -> dsv.audit.v1.ChainName
+	19, // 40: dsv.audit.v1.ArchivedChain.bounds:type_name -> dsv.audit.v1.Bounds
+	22, // 41: dsv.audit.v1.ArchivedChain.segments:type_name -> dsv.audit.v1.Part
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }
@@ -2305,7 +2518,7 @@ func file_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_audit_proto_rawDesc), len(file_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -271,3 +271,12 @@ func (c *Chain) Delete() error {
 	}
 	return err
 }
+
+// IsClosed reports whether the segment is finished, and so never changes again.
+func (s *Segment) IsClosed() bool { return s.file == nil }
+
+// Outline returns the part that has all records of a closed segment, but without its Front and Frames.
+func (s *Segment) Outline() Part { return Part{Key: s.key, First: s.First, Hash: s.Hash} }
+
+// PartOf returns the records of a segment up to a durable head, which must not lie before them.
+func (c *Chain) PartOf(s Segment, durable Head) (Part, error) { return c.readPart(s, s.First, durable) }

@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/audit/chain"
 	"github.com/dsvault/dsv/internal/audit/query"
 	"github.com/dsvault/dsv/internal/base/crypt"
+	"github.com/dsvault/dsv/internal/format"
 )
 
 var ctx = context.Background()
@@ -116,7 +117,7 @@ func newCluster(t testing.TB, change func(*node)) *cluster {
 		n.cfg = audit.Config{
 			Node: id, Cluster: "c", MemberKey: dsv.SecretOf(crypt.Sum([]byte(id))), Logger: slog.New(slog.DiscardHandler),
 			Volume: n.volume, Detached: func() bool { return false }, Room: func() bool { return true },
-			Keep: keep, MaxBytes: 4 << 30,
+			Keep: keep, MaxBytes: 4 << 30, Level: func() format.Level { return format.Newest },
 		}
 		if change != nil {
 			change(n)

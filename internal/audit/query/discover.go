@@ -71,6 +71,7 @@ func (q *Query) discoverChains(ctx context.Context, heads []*auditpb.Head) {
 			}
 		}
 		heads = append(heads, inventory.GetHeads()...)
+		q.expiredUntil[q.members[i]] = inventory.GetExpiredUntil()
 	}
 	for _, h := range heads {
 		if c := chainOf(audit.NameOfHead(h)); c != nil && h.Sequence > c.head.GetSequence() {

@@ -37,6 +37,7 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 	}
 	q.discoverChains(ctx, nil)
 	page := dsv.AuditEvents{Events: []dsv.AuditEvent{}}
+	since := audit.MinuteOf(encodeFilter(f).Since) // Only its count shows whether a long fold has reached that.
 	for began := time.Now(); ; {
 		var records []record
 		records, sortKey = q.newest(ctx, filters, sortKey, limit)
@@ -46,7 +47,7 @@ func (q *Query) Events(ctx context.Context, f dsv.AuditFilter, after string, lim
 				sortKey = records[i-1].sortKey()
 				break
 			}
-			if event, ok := join.eventOf(r); ok {
+			if event, ok := join.eventOf(r); ok && event.Last.UnixMicro() >= since {
 				page.Events = append(page.Events, event)
 			}
 		}
@@ -100,6 +101,7 @@ func (q *Query) join(ctx context.Context, records []record) (_ *join, n int) {
 		query := &auditpb.Related{To: lists.Map(records[:n], func(r record) *auditpb.Record {
 			return &auditpb.Record{
 				Time:      r.Time,
+				Until:     r.Until,
 				Caller:    r.Caller,
 				Replica:   r.Replica,
 				Namespace: r.Namespace,

@@ -2,6 +2,7 @@ package query
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -38,7 +39,7 @@ func (q *Query) gaps() (all []gap) {
 	for _, node := range slices.Concat(q.members, q.cfg.Cluster.Removed()) {
 		all = append(all, q.gapsOf(node)...)
 	}
-	expiry := time.Now().Add(-q.cfg.Keep).UnixMicro() + maxSkew
+	expiry := max(time.Now().Add(-q.cfg.Keep).UnixMicro()+maxSkew, q.formerExpiry())
 	all = slices.DeleteFunc(all, func(g gap) bool { return g.kind == dsv.AuditUnrecorded && g.until <= expiry })
 	for i := range all {
 		if all[i].until <= expiry {
@@ -46,6 +47,13 @@ func (q *Query) gaps() (all []gap) {
 		}
 	}
 	return all
+}
+
+// formerExpiry returns the time up to which records may have expired under an earlier audit.keep. It takes the word of
+// two members, so that none can pass a loss off as an expiry.
+func (q *Query) formerExpiry() int64 {
+	times := append([]int64{0, 0}, slices.Sorted(maps.Values(q.expiredUntil))...)
+	return times[len(times)-2]
 }
 
 // gapsOf walks through the chains of a node. Records are missing before its first chain unless that is known to be the
@@ -84,7 +92,8 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 			}
 			add(dsv.AuditChanged, best.Since, until)
 		}
-		covered = max(covered, best.Newest)
+		covered = max(covered, best.coveredUntil())
+		known = max(known, best.Newest)
 		missing = !audit.IsComplete(best.Holding) || c.head.GetSequence() > best.Last
 	}
 	for _, p := range periodsIn(chains, (*auditpb.Bounds).GetRolledBack) {
@@ -101,6 +110,17 @@ func (q *Query) gapsOf(node dsv.NodeID) (gaps []gap) {
 		add(dsv.AuditEnded, covered, max(covered, known)+audit.Minute)
 	}
 	return gaps
+}
+
+// coveredUntil returns up to when a source has all that its node has recorded. A copy lacks the counts of the long folds
+// that were open when it ended.
+func (s *source) coveredUntil() int64 {
+	open := s.Bounds.GetLongFolds()
+	hasCounts := audit.IsComplete(s.Holding) || s.Bounds.GetCountsRestored() || open.GetUntil()+audit.Minute < s.Newest
+	if open == nil || hasCounts {
+		return s.Newest
+	}
+	return min(s.Newest, max(open.From, s.Began))
 }
 
 // periodsIn joins the periods in the bounds of all sources. It includes the copies, since a node that died with a

@@ -85,9 +85,9 @@ func (j *join) add(r record) {
 }
 
 // mayCover reports whether r may account for a fetch that another node recorded at the given time. It allows for the
-// rest of r's minute, since a killed node may have lost the count of repetitions.
+// rest of r's last minute, since a killed node may have lost the count of repetitions.
 func (r record) mayCover(time int64) bool {
-	return r.Time-maxSkew <= time && time <= audit.MinuteOf(r.Time)+audit.Minute+maxSkew
+	return r.Time-maxSkew <= time && time <= audit.MinuteOf(r.Time+r.Span)+audit.Minute+maxSkew
 }
 
 // eventOf returns the event for which a record stands, if there is one.
@@ -95,7 +95,7 @@ func (j *join) eventOf(r record) (dsv.AuditEvent, bool) {
 	if !r.ofHolder() {
 		event := dsv.AuditEvent{AuditFacts: j.q.facts(r)}
 		for _, h := range j.holders[r.subject()] {
-			if audit.IsFetch(r.Record) && h.mayCover(r.Time) {
+			if audit.IsFetch(r.Record) && (h.mayCover(r.Time) || r.Until != 0 && r.mayCover(h.Time)) {
 				event.Holders = withNode(event.Holders, h.node)
 			}
 		}

@@ -54,6 +54,8 @@ type Query struct {
 
 	chains  []*knownChain // see discoverChains
 	sources []*source
+	// expiredUntil has what each member reports: see auditpb.Response.
+	expiredUntil map[dsv.NodeID]int64
 
 	mu     sync.Mutex
 	silent map[dsv.NodeID]error
@@ -63,7 +65,7 @@ type Query struct {
 
 // New returns a Query, which serves one call of one of its methods.
 func New(cfg Config) *Query {
-	return &Query{cfg: cfg, members: cfg.Cluster.Members(), silent: map[dsv.NodeID]error{}}
+	return &Query{cfg: cfg, members: cfg.Cluster.Members(), silent: map[dsv.NodeID]error{}, expiredUntil: map[dsv.NodeID]int64{}}
 }
 
 // queryMember sends a request to a member, and returns nil if that fails. The member then counts as unreachable, unless

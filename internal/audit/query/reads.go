@@ -160,14 +160,16 @@ func (q *Query) uses(ctx context.Context, f dsv.AuditFilter, by dsv.AuditGroupin
 func (q *Query) fetches(
 	ctx context.Context, filter *auditpb.Filter, bySecret bool,
 ) (subjects map[audit.Subject]*fetches, sums []record) {
-	request := func(from uint64) *auditpb.Request {
-		query := &auditpb.Sum{Filter: filter, BySecret: bySecret, From: from, Replicas: q.replicas}
-		return &auditpb.Request{Question: &auditpb.Request_Sum{Sum: query}}
+	requestFor := func(openFolds bool) func(uint64) *auditpb.Request {
+		return func(from uint64) *auditpb.Request {
+			query := &auditpb.Sum{Filter: filter, BySecret: bySecret, From: from, Replicas: q.replicas, OpenFolds: openFolds}
+			return &auditpb.Request{Question: &auditpb.Request_Sum{Sum: query}}
+		}
 	}
 	var mu sync.Mutex
 	bySubject := map[audit.Subject]*sourceTallies{}
 	q.eachSource(q.sources, func(_ int, s *source) {
-		q.scan(ctx, s, request, func(response *auditpb.Response) bool {
+		take := func(response *auditpb.Response) bool {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, r := range response.Records {
@@ -182,7 +184,12 @@ func (q *Query) fetches(
 				c.add(r)
 			}
 			return len(bySubject) <= maxSubjects
-		})
+		}
+		// In this order, a count that enters the chain meanwhile is at worst taken twice, and never missed.
+		if !s.isCopy && s.Bounds.GetLongFolds() != nil {
+			q.scan(ctx, s, requestFor(true), take)
+		}
+		q.scan(ctx, s, requestFor(false), take)
 	})
 	subjects = make(map[audit.Subject]*fetches, len(bySubject))
 	for subject, c := range bySubject {

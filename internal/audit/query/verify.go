@@ -92,11 +92,11 @@ func (q *Query) verify(node dsv.NodeID, heads headsByWitness) dsv.AuditChain {
 		for _, h := range list {
 			kind := q.checkHead(h)
 			// A node may have dropped a record on time by its own clock.
-			retained := time.Since(time.UnixMicro(h.Time-maxSkew)) < q.cfg.Keep
+			retained := time.Since(time.UnixMicro(h.Time-maxSkew)) < q.cfg.Keep && h.Time > q.formerExpiry()
 			switch {
 			case kind == "":
 				result.Witnesses = withNode(result.Witnesses, witness)
-			case retained || kind == dsv.AuditChanged:
+			case retained && !h.Restored || kind == dsv.AuditChanged:
 				disputes[kind][witness] = append(disputes[kind][witness], h)
 			}
 		}
@@ -126,7 +126,7 @@ func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
 	for _, s := range c.sources {
 		for _, p := range s.checked.problems {
 			// A copy begins later than the chain if that had lost records before, which is no second problem.
-			if s != best && p.Kind == dsv.AuditLost {
+			if p.Kind == dsv.AuditLost && (s != best || p.Time.UnixMicro() < q.formerExpiry()) {
 				continue
 			}
 			if s.isCopy {
@@ -136,7 +136,8 @@ func (q *Query) addChain(result *dsv.AuditChain, c *knownChain) {
 		}
 	}
 	retained := time.Since(time.UnixMicro(best.Newest)) < q.cfg.Keep
-	if best.isCopy && retained && !audit.IsComplete(best.Holding) && q.hasEnded(c) && c.head.GetSequence() <= best.Last {
+	hasNoStop := !audit.IsComplete(best.Holding) && !best.Bounds.GetRestored() // Queries name the time after a backup.
+	if best.isCopy && retained && hasNoStop && q.hasEnded(c) && c.head.GetSequence() <= best.Last {
 		detail := fmt.Sprintf("a chain has ended without a stop, and its copy may lack records after %d", best.Last)
 		problem := dsv.AuditProblem{Node: c.name.Node, Kind: dsv.AuditEnded, Time: timeOf(best.Newest), Detail: detail}
 		result.Problems = append(result.Problems, problem)

@@ -132,6 +132,7 @@ func auditList(a *cmdutil.App) *cobra.Command {
 		Use: "list [[NS:]KEY | NS:]", Short: "List events, the newest first", Args: cmdutil.Args(0, 1),
 		Long: `List the events of one secret, of the namespace -n and those below it, or all
 that the token may see. Repetitions within a minute are one event with a count.
+For a busy caller, such an event has the reads of a day or a week.
 An environment includes the layers that its values come from. The token needs
 the audit right.
 

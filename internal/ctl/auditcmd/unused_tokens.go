@@ -92,6 +92,11 @@ func findUnusedTokens(ctx context.Context, a *cmdutil.App, c *client.Client, sin
 		if err != nil {
 			return none, err
 		}
+		if !last.IsZero() && last.Before(since) {
+			if last, err = lastRepetition(ctx, c, "token:"+t.ID, last); err != nil {
+				return none, err
+			}
+		}
 		count(1)
 		coverage = joinCoverage(coverage, covered)
 		expiredBefore := !t.Expires.IsZero() && t.Expires.Before(since)
@@ -128,6 +133,18 @@ func lastUse(ctx context.Context, c *client.Client, caller string) (last dsv.Tim
 		last = page.Events[0].Last
 	}
 	return last, coverage, nil
+}
+
+// lastRepetition returns when a caller has last read a value, if that is after its newest event. The reads of a busy
+// caller are counted with an event that began up to a week earlier.
+func lastRepetition(ctx context.Context, c *client.Client, caller string, newest dsv.Time) (dsv.Time, error) {
+	found, err := c.AuditReads(ctx, dsv.AuditFilter{Caller: caller, Since: newest.Time}, dsv.AuditBySecret)
+	for _, use := range found.Reads {
+		if use.Last.After(newest.Time) {
+			newest = use.Last
+		}
+	}
+	return newest, err
 }
 
 // mayObserve reports whether a token has the right observe, by itself or through a role.

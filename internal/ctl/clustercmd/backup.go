@@ -26,7 +26,8 @@ func NewBackup(a *cmdutil.App) *cobra.Command {
 		Long: `Copy a node's store into a new file, encrypted under the node's root key. The
 key custodians can open that key. Backups of k nodes (three of five) and enough
 custodian keys together reveal every secret, so keep the backups in different
-places. dsvctl restore rebuilds the cluster from them.
+places. dsvctl restore rebuilds the cluster from them. The older parts of the
+audit log go into a folder beside the file, each only once.
 
 The command needs a token with the backup right, or an admin token, and the file
 people/cluster.yaml from dsvctl init, which is not secret. The token is used to
@@ -108,7 +109,10 @@ Exit code 6: the file is written, but may be incomplete.`,
 			}
 			held, _, text := b.HeldPartitions()
 			plain := fmt.Sprintf("%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Shortfall(), "had all its shards"), text)
-			complete := held > 0 && b.Shortfall() == ""
+			if b.LackingSegments > 0 {
+				plain += b.AuditShortfall() + "\n"
+			}
+			complete := held > 0 && b.Shortfall() == "" && b.LackingSegments == 0
 			result := map[string]any{"file": b.File, "node": b.Node, "cluster": info.Name, "time": b.Time, "sha256": b.SHA256, "complete": complete}
 			if err := a.PrintOr(result, plain); err != nil {
 				return err

@@ -110,6 +110,9 @@ func (f *InitFlags) addBackups(ctx context.Context, a *cmdutil.App, place string
 		if b.FromPlace {
 			a.Note("the newest backup of %s is %s", b.Node, file)
 		}
+		if b.LackingSegments > 0 {
+			a.Note("WARNING: audit queries will report a gap, because %s", b.AuditShortfall())
+		}
 		f.Restore = append(f.Restore, b)
 	}
 	return nil

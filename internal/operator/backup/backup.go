@@ -42,6 +42,8 @@ type Options struct {
 	Incremental bool                 // leave out what the newest full backup there has
 	Job         bool                 // look at nothing outside Out, and keep the new file only if it can be read back
 	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
+
+	segments segmentSource
 }
 
 // Make copies the store of a node into a new file, and returns its name. author signs for it with key.
@@ -50,6 +52,7 @@ func Make(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, author str
 	if err != nil {
 		return "", err
 	}
+	o.segments = n
 	return o.store(ctx, c, node, n.Backup)
 }
 
@@ -84,6 +87,7 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		return "", fmt.Errorf("--out %s: %w", o.Out, err)
 	}
 	var file string
+	var header recovery.Header
 	if err := ask(ctx, func(r *recovery.Reader) error {
 		if r.Node != node || !r.MatchesFingerprint(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
 			return fmt.Errorf("it sent a backup of node %q of cluster %q, "+
@@ -100,6 +104,7 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		} else if owned < of {
 			o.Note("%s", text)
 		}
+		header = r.Header
 		var base recovery.Index
 		file, base = o.plan(ctx, files.names(), stem, r.Header)
 		err := p.put(ctx, file, func(w io.Writer) error {
@@ -118,6 +123,9 @@ func (o Options) store(ctx context.Context, c *custodian.Cluster, node dsv.NodeI
 		return verifyWritten(ctx, p, file, cmp.Or(c.Fingerprint, c.ID)) // The node counts the backup only after this.
 	}); err != nil {
 		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
+	}
+	if err := folderIn(p, dir, header.ClusterID, node).complete(ctx, header, o.segments); err != nil {
+		o.Warn("the backup has all secrets, but lacks older parts of the audit log, which the next one takes: %v", err)
 	}
 	return file, nil
 }
@@ -139,7 +147,7 @@ func (o Options) neighbours(ctx context.Context, p storage, files listing, stem 
 
 // verifyWritten reads a new backup back. It deletes one that fails, which would otherwise pass for the newest.
 func verifyWritten(ctx context.Context, p storage, file, fingerprint string) error {
-	_, err := Verify(ctx, file, fingerprint)
+	err := Read(ctx, file, fingerprint, func(r *recovery.Reader) error { return r.Copy(io.Discard, nil) })
 	if err == nil {
 		return nil
 	}
@@ -240,7 +248,7 @@ func Read(ctx context.Context, file, fingerprint string, use func(*recovery.Read
 func Verify(ctx context.Context, file, fingerprint string) (b backupset.Backup, err error) {
 	err = Read(ctx, file, fingerprint, func(r *recovery.Reader) (err error) {
 		b = backupset.Backup{File: file, Header: r.Header}
-		b.SHA256, err = copyFull(io.Discard, r)
+		b.SHA256, b.LackingSegments, err = copyFull(ctx, io.Discard, file, r)
 		return err
 	})
 	return b, err
@@ -253,15 +261,20 @@ func Copy(ctx context.Context, b backupset.Backup, w io.Writer) error {
 		if r.ClusterID != b.ClusterID || r.Node != b.Node {
 			return errors.New("somebody has put another backup in its place since it was verified")
 		}
-		return r.Copy(w, nil)
+		_, _, err := copyFull(ctx, w, b.File, r)
+		return err
 	})
 }
 
-// copyFull writes a backup as one whole file, and returns the SHA-256 of that in hex.
-func copyFull(w io.Writer, r *recovery.Reader) (string, error) {
+// copyFull writes the backup in file as one whole file, with the segments of its audit log. It returns the SHA-256 of
+// that in hex, and how many segments it lacks.
+func copyFull(ctx context.Context, w io.Writer, file string, r *recovery.Reader) (sum string, lacking int, err error) {
 	h := sha256.New()
-	err := r.Copy(io.MultiWriter(w, h), nil)
-	return fmt.Sprintf("%x", h.Sum(nil)), err
+	w = io.MultiWriter(w, h)
+	if err = r.Copy(w, nil); err == nil {
+		lacking, err = attachSegments(ctx, w, file, r)
+	}
+	return fmt.Sprintf("%x", h.Sum(nil)), lacking, err
 }
 
 // Get puts a backup into the data directory of a new node, as one whole file. sum is what Verify has returned for it.
@@ -275,7 +288,7 @@ func Get(ctx context.Context, file, sum, dir string) error {
 			return err
 		}
 		return directory{}.put(ctx, filepath.Join(dir, recovery.RestoreFile), func(w io.Writer) error {
-			got, err := copyFull(w, r)
+			got, _, err := copyFull(ctx, w, file, r)
 			if err == nil && !strings.EqualFold(got, sum) {
 				return dsv.Invalid("--sha256", "does not match this backup, so it is not the one that dsvctl restore checked. "+
 					"If you copied the command correctly, somebody has replaced the backup")

@@ -34,6 +34,7 @@ type site struct {
 	top    setup.Topology
 	keys   setup.Keys
 	shares []byte
+	audit  []byte // see recovery.Header
 	remove func(file string) error
 }
 
@@ -84,7 +85,7 @@ func (s *site) stream(node dsv.NodeID, chunks string, size int) (out []byte) {
 	add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
 	config, err := base64.StdEncoding.DecodeString(s.top.Config)
 	s.must(err)
-	head, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
+	head, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares, Audit: s.audit})
 	s.must(err)
 	add(head)
 	for _, c := range []byte(chunks) {

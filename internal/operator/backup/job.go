@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -23,6 +24,7 @@ func MakeIfDue(ctx context.Context, c *custodian.Cluster, node dsv.NodeID, autho
 	if err != nil {
 		return "", err
 	}
+	o.segments = n
 	return o.runJob(ctx, c, node, n, keep)
 }
 
@@ -50,6 +52,9 @@ func (o Options) runJob(ctx context.Context, c *custodian.Cluster, node dsv.Node
 	}
 
 	leftover, err := j.retain(ctx, advice.Set, keep)
+	if lack := folderIn(j.storage, dirOf(o.Out), c.ID, node).complete(ctx, j.verified, o.segments); lack != nil {
+		err = errors.Join(err, fmt.Errorf("the newest backup lacks older parts of the audit log: %w", lack))
+	}
 	if leftover == advice.Leftover {
 		return "", err
 	}
@@ -64,11 +69,13 @@ type job struct {
 	storage
 	clusterID string
 	node      dsv.NodeID
+	stem      string  // see entry
 	files     listing // all in the place
 	entries   []entry // the node's backups, the oldest first
 
-	found  recovery.Place // what the node is told
-	damage error          // why the newest backup cannot be read
+	found    recovery.Place  // what the node is told
+	damage   error           // why the newest backup cannot be read
+	verified recovery.Header // of the newest backup, if this run has read it whole
 }
 
 func (o Options) openJob(ctx context.Context, c *custodian.Cluster, node dsv.NodeID) (*job, error) {
@@ -80,10 +87,11 @@ func (o Options) openJob(ctx context.Context, c *custodian.Cluster, node dsv.Nod
 	if err != nil {
 		return nil, fmt.Errorf("--out %s: %w", o.Out, err)
 	}
+	stem := c.Name + "-" + string(node)
 	entries := slices.DeleteFunc(entriesIn(dirOf(o.Out), files.names()), func(e entry) bool {
-		return e.stem != c.Name+"-"+string(node) || e.time.After(time.Now()) // The clock was wrong for a later date.
+		return e.stem != stem || e.time.After(time.Now()) // The clock was wrong for a later date.
 	})
-	return &job{Options: o, storage: p, clusterID: c.ID, node: node, files: files, entries: entries}, nil
+	return &job{Options: o, storage: p, clusterID: c.ID, node: node, stem: stem, files: files, entries: entries}, nil
 }
 
 // ask returns the node's advice. It reads the newest backup whole, unless the node remembers that the job has lately
@@ -114,7 +122,11 @@ func (j *job) verify(ctx context.Context, file string) error {
 		if !j.owns(r) {
 			return fmt.Errorf("it is not a backup of this cluster's node %s", j.node)
 		}
-		return r.Copy(io.Discard, nil)
+		if err := r.Copy(io.Discard, nil); err != nil {
+			return err
+		}
+		j.verified = r.Header
+		return nil
 	})
 }
 

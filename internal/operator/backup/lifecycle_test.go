@@ -28,6 +28,8 @@ func (b fakeBucket) start(t *testing.T, backup []byte) {
 			fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 		}
 		switch query := r.URL.Query(); {
+		case query.Has("list-type") && strings.HasPrefix(query.Get("prefix"), "dsv/audit-"):
+			fmt.Fprint(w, "<ListBucketResult/>")
 		case query.Has("versionId"), query.Has("versions"), query.Has("list-type") && query.Get("prefix") != "dsv/":
 			t.Errorf("the job sends %s %s", r.Method, r.URL)
 		case query.Has("list-type"):

@@ -44,13 +44,17 @@ func (j *job) prune(ctx context.Context, set time.Time, keep time.Duration) (arc
 		set = time.Now()
 	}
 	var errs []error
-	for _, e := range j.expired(set.Add(-max(keep, bundle.MinKeep))) {
+	expired := j.expired(set.Add(-max(keep, bundle.MinKeep)))
+	for _, e := range expired {
 		switch err := j.removeUnlessForeign(ctx, e.file); {
 		case isArchived(err):
 			archived = append(archived, e.file)
 		case err != nil:
 			errs = append(errs, fmt.Errorf("the old backup %s cannot be deleted: %w", e.file, err))
 		}
+	}
+	if len(expired) > len(archived)+len(errs) {
+		errs = append(errs, j.pruneSegments(ctx))
 	}
 	return archived, errors.Join(append(errs, j.removeAbandoned())...)
 }

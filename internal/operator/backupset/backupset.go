@@ -18,7 +18,18 @@ type Backup struct {
 	SHA256 string // of its whole content, in hex
 	// FromPlace means that the operator named a directory or a prefix, in which this is the newest backup of its node.
 	FromPlace bool
+	// LackingSegments counts the closed segments of the audit log that are missing or damaged.
+	LackingSegments int
 	recovery.Header
+}
+
+// AuditShortfall says what the backup lacks of its audit log, or is empty.
+func (b Backup) AuditShortfall() string {
+	if b.LackingSegments == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d older parts of the audit log are missing or damaged: the folder audit-* must lie beside %s",
+		b.LackingSegments, len(b.Segments()), b.File)
 }
 
 // Compare refuses backups that cannot be used together, and tells warn of those that are in doubt. It does not

@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-var recordsAreInNoBackup = loss{
-	page: "operate/audit.md", admits: "They are in no backup", told: "WARNING: reads are known only since",
+var recordsAreInNoOldBackup = loss{
+	page: "operate/audit.md", admits: "Backups from below format level 9 have no audit records", told: "WARNING: reads are known only since",
 	ask: func(c *cell) string {
 		out, err := c.Ctl(c.ctx, "audit", "exposed", c.name).CombinedOutput()
 		if err == nil {
@@ -24,7 +24,7 @@ var clusterLines = []line{
 		name: "audit records",
 		write: func(c *cell) {
 			c.put("K", "one")
-			leaked := c.clientOf(c.issue(c.reads()).Text(), c.Endpoints()...)
+			leaked := c.clientOf(c.issue(c.reads()).Text(), c.Endpoint(0)) // This gateway has a backup.
 			defer leaked.Close()
 			c.ok(leaked.Get(c.ctx, c.path("K"), nil))
 		},
@@ -38,7 +38,7 @@ var clusterLines = []line{
 			r.note("reads", fmt.Sprint(reads), err)
 		},
 		shows: []string{`:K, version 1, count 1, mark ""`},
-		lost:  map[*event]loss{restore: recordsAreInNoBackup, releaseRestore: recordsAreInNoBackup},
+		lost:  map[*event]loss{releaseRestore: recordsAreInNoOldBackup},
 	},
 	{
 		// The events use the operator's key and the custodians' keys, so they fail without them.

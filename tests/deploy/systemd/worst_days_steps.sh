@@ -254,4 +254,7 @@ end_restore() {
 	mv new prod
 	put_keys_away
 	[ "$(dsvctl secret get team/app:GREETING --token-file kept.token)" = hello ]
+	# The installed jobs have brought the audit log along, with the reads of that secret from before the disaster.
+	dsvctl audit verify
+	{ dsvctl audit list team/app:GREETING --until "$(date -u -d "@$began" +%FT%TZ)" || [ $? = 6 ]; } | grep ' read '
 }

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -72,6 +73,7 @@ func (d *drill) backup() {
 		d.Step("the rest is stored in batches", d.batches)
 	}
 	d.Step("all nodes are healthy", d.healthy)
+	d.Step("reads fill a segment of the audit log", d.fillAuditSegment)
 	d.Step("dsvctl backup n1, n2 and n3, each to another place", backUp)
 	d.Step("more secrets are stored", d.store(*secrets/100))
 	d.Step("all nodes are healthy", d.healthy)
@@ -172,8 +174,50 @@ func (d *drill) backup() {
 	}
 	d.Step("n5 comes later", func(context.Context) error { return d.c.Node(4).Start() })
 	d.Step("all nodes are healthy", d.healthy)
+	d.Step("the audit log is back", d.auditLogIsBack)
 	d.Step("the power goes, and the people have their new keys", func(ctx context.Context) error { return errors.Join(d.c.PowerOff(), d.sealed(ctx)) })
 	d.unseal()
+}
+
+// audited is how many secrets fillAuditSegment reads. Their names are so long that their records exceed a segment.
+const audited = 8 * dsv.MaxBatchOps
+
+// fillAuditSegment is a step: n1 has a closed segment, which its backups store apart.
+func (d *drill) fillAuditSegment(ctx context.Context) error {
+	ns, _ := dsv.ParseNamespace("audited")
+	for range audited / dsv.MaxBatchOps {
+		ops := make([]dsv.Op, dsv.MaxBatchOps)
+		for i := range ops {
+			key, err := dsv.ParseKey(strings.Repeat("K", 100) + rand.Text())
+			if err != nil {
+				return err
+			}
+			ops[i] = dsv.Op{Kind: dsv.OpCreate, Key: key, Value: dsv.SecretOf([]byte("value"))}
+		}
+		if _, err := d.clients[0].Batch(ctx, ns, ops, nil); err != nil {
+			return err
+		}
+		for _, op := range ops {
+			if _, err := d.clients[0].Get(ctx, dsv.Path{NS: ns, Key: op.Key}, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// auditLogIsBack is a step: the restored cluster knows the reads of fillAuditSegment, and their records verify.
+func (d *drill) auditLogIsBack(ctx context.Context) error {
+	if stored, _ := filepath.Glob(filepath.Join(d.dir, "safe", "site-a", "audit-*", "*")); len(stored) == 0 {
+		return errors.New("the backups of n1 have no closed segment")
+	}
+	found, err := d.clients[0].AuditReads(ctx, dsv.AuditFilter{Namespace: "audited"}, dsv.AuditBySecret)
+	if err != nil || len(found.Reads) != audited {
+		return fmt.Errorf("it knows reads of %d secrets: %v", len(found.Reads), err)
+	}
+	out, err := d.c.Ctl(ctx, "audit", "verify").CombinedOutput()
+	d.Note("\n%s", bytes.TrimSpace(out))
+	return err
 }
 
 // batches is a step: there are as many secrets as -secrets says.
