@@ -92,6 +92,7 @@ lint-windows: ## dsvctl and the Go client compile for Windows, and pass go vet a
 generate: ## Go code of the .proto files, and the generated pages in docs/reference
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb meta.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb policy.proto
+	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb history.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/protocol/wire wire.proto
 	$(PLAIN) go -C tools run ./protogen ../internal/audit/auditpb audit.proto
 	go test -vet=off -count=1 -run TestReference ./internal/config ./internal/node/api/v1 ./cmd/dsvctl -update

@@ -129,7 +129,15 @@ type AuditFacts struct {
 	// Replica tells apart the programs that log in as one caller, such as the pods of a service account. It is set from
 	// format level 8 on, if the JWT of the login shows it.
 	Replica string `json:"replica,omitempty"`
+	// Before and After describe what a change of access has replaced, and by what. Before is empty for a creation, and
+	// After for a revocation or deletion.
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
 }
+
+// AuditLogNode takes the place of the node in the event of a change that the operator has signed. Such a change may go
+// straight to Kafka, so its event comes from the history of access. No node can have this name.
+const AuditLogNode NodeID = "(log)"
 
 // AuditEvent joins the audit records of all nodes about one action and its repetitions.
 type AuditEvent struct {
@@ -162,6 +170,25 @@ type AuditGap struct {
 	Kind  string `json:"kind"`  // AuditEnded, AuditLost, AuditExpired, AuditChanged, AuditSilent, AuditUnrecorded or AuditMoved
 	From  Time   `json:"from"`  // zero if it is not known how far back the gap reaches
 	Until Time   `json:"until"` // zero if it lasts until now
+}
+
+// Cause says why the records are missing, for display.
+func (g AuditGap) Cause() string {
+	switch g.Kind {
+	case AuditEnded:
+		return "a disk was lost or reverted to an older copy, or the cluster was restored"
+	case AuditLost:
+		return "they were dropped early"
+	case AuditExpired:
+		return "they have expired (audit.keep)"
+	case AuditChanged:
+		return "some are damaged"
+	case AuditSilent:
+		return "it does not answer"
+	case AuditUnrecorded:
+		return "it could not write its audit log"
+	}
+	return g.Kind
 }
 
 // AuditEvents is one page of events, the newest first. A page may be short, or empty, and still have a next one.

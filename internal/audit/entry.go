@@ -50,6 +50,7 @@ type Entry struct {
 	Address   string
 	RequestID string
 	Detail    string
+	Change    string // see control.ChangeName
 	Count     uint64 // of occurrences; 0 means 1
 }
 
@@ -93,6 +94,7 @@ func (e Entry) record(time int64) *auditpb.Record {
 		Address:    sanitize(e.Address),
 		RequestId:  sanitize(e.RequestID),
 		Detail:     sanitize(e.Detail),
+		Change:     e.Change,
 		Count:      e.Count,
 	}
 	switch {

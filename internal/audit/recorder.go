@@ -63,6 +63,7 @@ func (r *Recorder) Annotate(e Entry) {
 	r.request.Operation = cmp.Or(e.Operation, r.request.Operation)
 	r.request.Path = cmp.Or(e.Path, r.request.Path)
 	r.request.Detail = cmp.Or(e.Detail, r.request.Detail)
+	r.request.Change = cmp.Or(e.Change, r.request.Change)
 }
 
 // Record completes the entries in place, and records them as parts of the request. If the node cannot record, the request

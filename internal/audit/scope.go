@@ -49,3 +49,8 @@ func (s Scope) has(r *auditpb.Record) bool {
 	}
 	return s.caller.AllowNamespace(auth.Audit, ns) == nil
 }
+
+// Matcher returns the function that reports whether a record is in scope and matches a filter.
+func (s Scope) Matcher(f *auditpb.Filter) func(*auditpb.Record) bool {
+	return newSelector(f, s).matches
+}

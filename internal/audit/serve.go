@@ -63,6 +63,8 @@ func (l *Log) Serve(ctx context.Context, cluster Cluster, scope Scope, q *auditp
 		a.sum(q.Sum)
 	case *auditpb.Request_Logins:
 		a.logins(q.Logins)
+	case *auditpb.Request_Uses:
+		a.uses(q.Uses)
 	case *auditpb.Request_Export:
 		err = a.export(q.Export)
 	case *auditpb.Request_Check:
@@ -107,14 +109,15 @@ func (l *Log) responderFor(ctx context.Context, scope Scope, q *auditpb.Request)
 		return l.newResponder(ctx, scope, stored.name.Node, stored.chain), nil
 	}
 	pending := l.folds.pending
-	if q.GetSum() != nil || q.GetLogins() != nil { // They tell of the last occurrence, so no count may slip into the chain unseen.
+	// These tell of the last occurrence, so no count may slip into the chain unseen.
+	if q.GetSum() != nil || q.GetLogins() != nil || q.GetUses() != nil {
 		select {
 		case l.flushLock <- struct{}{}:
 			defer func() { <-l.flushLock }()
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if !q.GetSum().GetOpenFolds() {
+		if !q.GetSum().GetOpenFolds() && !q.GetUses().GetOpenFolds() {
 			counts := l.folds.pending(isMinute)
 			pending = func(func(window) bool) []*auditpb.Record { return counts }
 		}

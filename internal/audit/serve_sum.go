@@ -64,17 +64,22 @@ func (a *responder) sum(q *auditpb.Sum) {
 		a.add(r)
 		return true
 	}
+	a.eachOfPage(q.From, q.OpenFolds, sel, take)
+}
 
-	if q.OpenFolds {
-		a.takeOpenFolds(q.From, take)
+// eachOfPage calls take with the records that may match, from a sequence number on, until the response is due. With
+// openFolds, those are the counts of long folds that are not in the chain yet.
+func (a *responder) eachOfPage(from uint64, openFolds bool, sel *selector, take func(*auditpb.Record) bool) {
+	if openFolds {
+		a.takeOpenFolds(from, take)
 		return
 	}
 	for i := range a.segments {
 		s := &a.segments[i]
-		if s.First < q.From || !sel.overlaps(s) {
+		if s.First < from || !sel.overlaps(s) {
 			continue
 		}
-		if s.First > q.From && (a.outOfTime() || a.full()) {
+		if s.First > from && (a.outOfTime() || a.full()) {
 			a.Resume = s.First
 			return
 		}

@@ -65,6 +65,16 @@ func InheritanceOf(ns dsv.Namespace, row *metapb.Limits) dsv.Inheritance {
 
 // EachEnvironment calls visit with every namespace of a partition that has recorded a list.
 func EachEnvironment(tx store.Txn, p dsv.Partition, visit func(dsv.Inheritance) error) error {
+	return EachLimitsRow(tx, p, func(ns dsv.Namespace, row *metapb.Limits) error {
+		if record := InheritanceOf(ns, row); record.Recorded {
+			return visit(record)
+		}
+		return nil
+	})
+}
+
+// EachLimitsRow calls visit with every namespace of a partition that has limits, or has ever recorded a list.
+func EachLimitsRow(tx store.Txn, p dsv.Partition, visit func(dsv.Namespace, *metapb.Limits) error) error {
 	return store.Scan(tx, rowKey(p, kindLimits, 0), func(it store.Row) error {
 		row, err := unmarshal[metapb.Limits](it)
 		if err != nil {
@@ -74,10 +84,7 @@ func EachEnvironment(tx store.Txn, p dsv.Partition, visit func(dsv.Inheritance) 
 		if err != nil {
 			return corrupt(it.Key, err)
 		}
-		if record := InheritanceOf(ns, row); record.Recorded {
-			return visit(record)
-		}
-		return nil
+		return visit(ns, row)
 	})
 }
 

@@ -33,6 +33,7 @@ func TestAccessGuides(t *testing.T) {
 		{page: "guide/logins.md"},
 		{page: "guide/single-sign-on.md"},
 		{page: "guide/leaks.md", setUp: quietly(leakedKey)},
+		{page: "guide/access-review.md", prints: []string{"complete and verified", "stored 1 secret in bank/prod"}},
 		{page: "guide/coding-agents.md", setUp: exports + "\nHOME=$PWD"},
 		{page: "guide/rotation.md#Rotate a random API key"},
 		{page: "reference/access.md", prints: []string{"deleted role shop:tester", "created binding github/shop:deploy"}},

@@ -251,16 +251,18 @@ func (b *Binding) effectOf(p Pattern, secret glob) (effect, detail string) {
 }
 
 // claimsToMatch returns the claim values that make g match a secret, and whether the binding can admit a JWT with them.
+// Where the secret has a wildcard, any value will do.
 func (b *Binding) claimsToMatch(g, secret glob) (claims map[string]string, possible bool) {
 	if !g.widest().contains(secret) {
 		return nil, false
 	}
 	parts, names := strings.Split(g.ns, "/"), strings.Split(secret.ns, "/")
+	spelled := append(names[:len(parts):len(parts)], secret.key)
 	names = append(names[:len(parts)], dsv.Unescape(secret.key))
 	claims = map[string]string{}
 	for i, part := range append(parts, g.key) {
 		claim := b.claimOf(variableOf(part))
-		if claim == "" {
+		if claim == "" || strings.HasSuffix(spelled[i], "*") {
 			continue
 		}
 		refuses := func(c Condition) bool { return c.Claim == claim && !c.Accepts(names[i]) }

@@ -16,9 +16,14 @@ type Listing struct {
 	Protected dsv.Protected
 }
 
-// WhoCanAccessTree is [TokenSet.WhoCanAccess] for all secrets under a prefix, whether they exist or not. The detail of
-// a rule says if it reaches only some of them.
+// WhoCanAccessTree is [Listing.WhoCanAccess] for all secrets under a prefix.
 func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
+	return l.WhoCanAccess(Target{tree.glob()}, now)
+}
+
+// WhoCanAccess is [TokenSet.WhoCanAccess] for all secrets of a target, whether they exist or not. The detail of a rule
+// says if it reaches only some of them.
+func (l Listing) WhoCanAccess(target Target, now time.Time) []dsv.Rights {
 	all := []dsv.Rights{}
 	byToken := map[string][]dsv.Binding{}
 	for _, b := range l.Policy.Bindings {
@@ -30,12 +35,12 @@ func (l Listing) WhoCanAccessTree(tree Prefix, now time.Time) []dsv.Rights {
 		} else if at := slices.IndexFunc(l.Policy.Issuers, func(i dsv.Issuer) bool { return i.ID == b.IssuerID }); at >= 0 {
 			g := l.ofBinding(b)
 			g.endToEnd = l.Policy.Issuers[at].EndToEnd
-			all = append(all, l.rightsIn(tree, g))
+			all = append(all, l.rightsIn(target, g))
 		}
 	}
 	for _, t := range l.Tokens {
 		if t.Expires.IsZero() || t.Expires.After(now) {
-			all = append(all, l.rightsIn(tree, l.ofToken(t, byToken[t.ID])))
+			all = append(all, l.rightsIn(target, l.ofToken(t, byToken[t.ID])))
 		}
 	}
 	return slices.DeleteFunc(all, func(r dsv.Rights) bool { return len(r.Rules) == 0 })
@@ -113,13 +118,13 @@ func knownVerbs(names []string) (verbs Verb) {
 	return verbs
 }
 
-func (l Listing) rightsIn(tree Prefix, g grantee) dsv.Rights {
+func (l Listing) rightsIn(target Target, g grantee) dsv.Rights {
 	rights := g.about
 	var all Verb
 	for _, role := range g.roles {
 		for i, rule := range role.Rules {
 			pattern, _ := ParsePattern(rule.Prefix) // As in RoleOf, a rule that cannot be read allows nothing.
-			part, detail, reaches := reachOf(pattern, g.binding, tree.glob())
+			part, detail, reaches := reachOf(pattern, g.binding, target.glob)
 			verbs := knownVerbs(rule.Verbs) &^ (Observe | Backup)
 			if !g.endToEnd && l.Protected.Covers(part.root()) {
 				verbs &^= SecretVerbs
@@ -147,12 +152,17 @@ func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reache
 	if !p.parsed || slices.ContainsFunc(p.variables, isUnfilled) {
 		return glob{}, "", false
 	}
-	needed, possible := b.claimsToMatch(p.base.truncateTo(tree), tree)
+	widest, overlaps := p.base.widest().intersect(tree)
+	if !overlaps {
+		return glob{}, "", false
+	}
+	needed, possible := b.claimsToMatch(p.base, widest)
 	fill := func(variable string) string { return cmp.Or(needed[b.claimOf(variable)], "{"+variable+"}") }
-	part, overlaps := p.base.replace(fill).intersect(tree)
+	overlap, overlaps := Glob{p.base.replace(fill)}.Overlap(Glob{tree})
 	if !possible || !overlaps {
 		return glob{}, "", false
 	}
+	part = overlap.glob
 	var details []string
 	if len(needed) > 0 {
 		details = append(details, "if "+describeClaims(needed))
@@ -170,14 +180,4 @@ func reachOf(p Pattern, b *Binding, tree glob) (part glob, detail string, reache
 		}
 	}
 	return part, strings.Join(details, ", "), true
-}
-
-// truncateTo returns g without its key, and without the segments that lie deeper than the top of a tree.
-func (g glob) truncateTo(tree glob) glob {
-	if tree.ns == "" {
-		return glob{}
-	}
-	segments := strings.Split(g.ns, "/")
-	depth := min(len(segments), strings.Count(tree.ns, "/")+1)
-	return glob{ns: strings.Join(segments[:depth], "/")}
 }

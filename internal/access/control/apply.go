@@ -33,7 +33,7 @@ func Apply(tx store.Txn, scope string, rec commitlog.Record, m *metapb.Record) (
 	}
 	s := step{tx: tx, revision: revision}
 	if c := m.GetConfig(); c != nil {
-		s.effect.Config, err = applyConfig(tx, rec.Offset, c, &s.delta)
+		s.effect.Config, err = s.applyConfig(rec.Offset, meta.AppendTime(rec.AppendTime), c)
 		if err != nil {
 			return Effect{}, err
 		}
@@ -83,6 +83,9 @@ func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record
 	}
 	if err != nil {
 		return err
+	}
+	if conf.Level.Has(format.History) {
+		write = withHistory(write, conf.Epoch, rec, setting)
 	}
 	if err := write(s); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -16,35 +17,37 @@ func configKey(prefix string, epoch uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(prefix), epoch)
 }
 
-// applyConfig stores a CONFIG of the control topic and adds the change to delta. It returns nil if the CONFIG is void.
-func applyConfig(tx store.Txn, offset int64, c *metapb.Config, delta *digest) (*meta.Config, error) {
-	eff, err := meta.ApplyControlConfig(tx, commitlog.Control, offset, c)
+// applyConfig stores a CONFIG of the control topic that was appended at a time. It returns nil if the CONFIG is void.
+func (s *step) applyConfig(offset, at int64, c *metapb.Config) (*meta.Config, error) {
+	eff, err := meta.ApplyControlConfig(s.tx, commitlog.Control, offset, c)
 	if err != nil || eff.Config == nil {
 		return nil, err
 	}
-	delta.toggle(configPart, eff.PreviousConfig.Sum[:])
-	delta.toggle(configPart, eff.Config.Sum[:])
-	return eff.Config, putMessage(tx, configKey(configsPrefix, eff.Config.Epoch), c)
+	s.delta.toggle(configPart, eff.PreviousConfig.Sum[:])
+	s.delta.toggle(configPart, eff.Config.Sum[:])
+	if eff.Config.Level.Has(format.History) {
+		if err := s.recordConfig(eff.Config.Epoch, offset, at, c); err != nil {
+			return nil, err
+		}
+	}
+	return eff.Config, putMessage(s.tx, configKey(configsPrefix, eff.Config.Epoch), c)
 }
 
 // ConfigApplier applies CONFIGs that do not come from the log, and leaves the applied offset as it is. Call Flush
 // before the transaction is committed.
-type ConfigApplier struct {
-	tx    store.Txn
-	delta digest
-}
+type ConfigApplier struct{ step step }
 
 // NewConfigApplier returns a ConfigApplier for tx.
-func NewConfigApplier(tx store.Txn) *ConfigApplier { return &ConfigApplier{tx: tx} }
+func NewConfigApplier(tx store.Txn) *ConfigApplier { return &ConfigApplier{step{tx: tx}} }
 
 // Apply applies a CONFIG as if it were at offset. A void CONFIG changes nothing.
 func (r *ConfigApplier) Apply(offset int64, c *metapb.Config) error {
-	_, err := applyConfig(r.tx, offset, c, &r.delta)
+	_, err := r.step.applyConfig(offset, 0, c)
 	return err
 }
 
 // Flush updates the stored digest. The ConfigApplier must not be used afterwards.
-func (r *ConfigApplier) Flush() error { return r.delta.addToStored(r.tx) }
+func (r *ConfigApplier) Flush() error { return r.step.delta.addToStored(r.step.tx) }
 
 // NoteConfig stores a CONFIG that has taken effect in a partition other than the control topic.
 func NoteConfig(tx store.Txn, epoch uint64, c *metapb.Config) error {

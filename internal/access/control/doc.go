@@ -18,6 +18,7 @@
 //	"drole:" id                a role; likewise "dissuer:" and "dbinding:"
 //	"dremoved-item:" type:id   a deleted role, issuer or binding
 //	"dlogout:" id              the last logout of an accessor or a name
+//	"dchange:" id              a setting or CONFIG that took effect, with its item before and after: see [History]
 //	'r' 'c' epoch(8)           a signed CONFIG that took effect in the control topic
 //	'r' 'n' epoch(8)           a signed CONFIG that took effect in another partition
 //	'r' 'p'                    the newest applied offset(8), and the revision(8)

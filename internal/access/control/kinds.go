@@ -11,7 +11,7 @@ import (
 
 // kinds lists all kinds of rows that settings make. The digest, the checks of snapshots, the indexes and the settings
 // in memory follow from this list.
-var kinds = []anyKind{activeTokens, revokedTokens, roles, issuers, bindings, deletedItems, logouts}
+var kinds = []anyKind{activeTokens, revokedTokens, roles, issuers, bindings, deletedItems, logouts, changes}
 
 // kind is one kind of rows, each of which holds a message M. Write them only with put and remove, which keep the
 // digest.

@@ -16,7 +16,7 @@ const module = "github.com/dsvault/dsv"
 
 // purePackages may be used freely. Package meta has a guard of its own.
 var purePackages = []string{
-	"bytes", "crypto/sha256", "crypto/subtle", "encoding/binary", "encoding/hex", "errors", "slices", "strings",
+	"bytes", "cmp", "crypto/sha256", "crypto/subtle", "encoding/binary", "encoding/hex", "errors", "slices", "strings",
 	"google.golang.org/protobuf/proto", module + "/internal/format", module + "/internal/meta", module + "/internal/meta/metapb",
 }
 

@@ -31,8 +31,8 @@ func WatchPrefixes() [][]byte { return [][]byte{[]byte(settingsPrefix), []byte(o
 
 // ReadEvent returns what a commit changes in memory, and the revision after it. It returns false for a commit that
 // cannot come from Apply, which always advances the offset.
-func ReadEvent(event store.Event) (revision uint64, changes []auth.Change, ok bool) {
-	add := func(c auth.Change) { changes = append(changes, c) }
+func ReadEvent(event store.Event) (revision uint64, changed []auth.Change, ok bool) {
+	add := func(c auth.Change) { changed = append(changed, c) }
 	for _, row := range event.Rows {
 		var err error
 		switch k, id := kindOf(row.Key); {
@@ -49,7 +49,7 @@ func ReadEvent(event store.Event) (revision uint64, changes []auth.Change, ok bo
 			return 0, nil, false
 		}
 	}
-	return revision, changes, ok
+	return revision, changed, ok
 }
 
 // Indexes returns the indexes of all kinds of settings.

@@ -74,6 +74,8 @@ func dateIn(m proto.Message) *int64 {
 		return &m.UpdatedUs
 	case *metapb.Logout:
 		return &m.UpdatedUs
+	case *metapb.AccessChange:
+		return &m.AtUs
 	}
 	return new(int64)
 }

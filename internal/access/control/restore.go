@@ -19,6 +19,11 @@ const restorePrefix = "restore "
 // The salt is text, because end-to-end clients get it in a JSON string.
 func RestoreSalt(id []byte) []byte { return hex.AppendEncode([]byte(restorePrefix), id) }
 
+// FollowsRestore reports whether a CONFIG is the first after a restore by this or the last release.
+func FollowsRestore(doc *metapb.ConfigDocument) bool {
+	return bytes.HasPrefix(doc.GetSalt(), []byte(restorePrefix))
+}
+
 // restore is a restore from backups, as the CONFIGs show it.
 type restore struct {
 	id      string   // empty if an earlier release has made it

@@ -47,6 +47,7 @@ type Record struct {
 	Summed        bool                   `protobuf:"varint,17,opt,name=summed,proto3" json:"summed,omitempty"`
 	Sequence      uint64                 `protobuf:"varint,18,opt,name=sequence,proto3" json:"sequence,omitempty"` // not stored; 0 for a count whose minute has not ended
 	Replica       string                 `protobuf:"bytes,19,opt,name=replica,proto3" json:"replica,omitempty"`    // of the caller; from format level 8 on
+	Change        string                 `protobuf:"bytes,20,opt,name=change,proto3" json:"change,omitempty"`      // names the change in the history of access that the request has made
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -217,6 +218,13 @@ func (x *Record) GetSequence() uint64 {
 func (x *Record) GetReplica() string {
 	if x != nil {
 		return x.Replica
+	}
+	return ""
+}
+
+func (x *Record) GetChange() string {
+	if x != nil {
+		return x.Change
 	}
 	return ""
 }
@@ -657,6 +665,8 @@ type Request struct {
 	//	*Request_Inventory
 	//	*Request_Part
 	//	*Request_Logins
+	//	*Request_Uses
+	//	*Request_History
 	Question isRequest_Question `protobuf_oneof:"question"`
 	// The question is about the copy of this chain, and not about the node's own. Earlier releases would ignore that, so
 	// only a node that has listed the copy is asked.
@@ -792,6 +802,24 @@ func (x *Request) GetLogins() *Logins {
 	return nil
 }
 
+func (x *Request) GetUses() *Uses {
+	if x != nil {
+		if x, ok := x.Question.(*Request_Uses); ok {
+			return x.Uses
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetHistory() *History {
+	if x != nil {
+		if x, ok := x.Question.(*Request_History); ok {
+			return x.History
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetCopy() *ChainName {
 	if x != nil {
 		return x.Copy
@@ -843,6 +871,14 @@ type Request_Logins struct {
 	Logins *Logins `protobuf:"bytes,11,opt,name=logins,proto3,oneof"`
 }
 
+type Request_Uses struct {
+	Uses *Uses `protobuf:"bytes,12,opt,name=uses,proto3,oneof"`
+}
+
+type Request_History struct {
+	History *History `protobuf:"bytes,13,opt,name=history,proto3,oneof"`
+}
+
 func (*Request_Newest) isRequest_Question() {}
 
 func (*Request_Related) isRequest_Question() {}
@@ -862,6 +898,10 @@ func (*Request_Inventory) isRequest_Question() {}
 func (*Request_Part) isRequest_Question() {}
 
 func (*Request_Logins) isRequest_Question() {}
+
+func (*Request_Uses) isRequest_Question() {}
+
+func (*Request_History) isRequest_Question() {}
 
 // Newest asks for the newest records before a sort key, without those that count repetitions.
 type Newest struct {
@@ -1831,6 +1871,7 @@ type Response struct {
 	Diverged      bool                   `protobuf:"varint,14,opt,name=diverged,proto3" json:"diverged,omitempty"`                             // Part: it does not continue the copy
 	Logins        []*LastLogin           `protobuf:"bytes,15,rep,name=logins,proto3" json:"logins,omitempty"`                                  // Logins
 	ExpiredUntil  int64                  `protobuf:"varint,16,opt,name=expired_until,json=expiredUntil,proto3" json:"expired_until,omitempty"` // Inventory: older records may have expired under an earlier, shorter audit.keep
+	History       []byte                 `protobuf:"bytes,17,opt,name=history,proto3" json:"history,omitempty"`                                // History
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1975,6 +2016,13 @@ func (x *Response) GetExpiredUntil() int64 {
 		return x.ExpiredUntil
 	}
 	return 0
+}
+
+func (x *Response) GetHistory() []byte {
+	if x != nil {
+		return x.History
+	}
+	return nil
 }
 
 // LastLogin says when a replica has last logged in or renewed its login.
@@ -2221,11 +2269,243 @@ func (x *Problem) GetDetail() string {
 	return ""
 }
 
+// Uses asks for a tally of each right and caller, from a sequence number on. A tally has the index of its right as
+// its sequence. Without rights, it asks for the logins that several bindings have admitted.
+type Uses struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Filter        *Filter                `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
+	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
+	Rights        []*Right               `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
+	Logins        []*Record              `protobuf:"bytes,4,rep,name=logins,proto3" json:"logins,omitempty"`                         // those of all members that several bindings have admitted
+	OpenFolds     bool                   `protobuf:"varint,5,opt,name=open_folds,json=openFolds,proto3" json:"open_folds,omitempty"` // as in Sum
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Uses) Reset() {
+	*x = Uses{}
+	mi := &file_audit_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Uses) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Uses) ProtoMessage() {}
+
+func (x *Uses) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Uses.ProtoReflect.Descriptor instead.
+func (*Uses) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Uses) GetFilter() *Filter {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
+}
+
+func (x *Uses) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *Uses) GetRights() []*Right {
+	if x != nil {
+		return x.Rights
+	}
+	return nil
+}
+
+func (x *Uses) GetLogins() []*Record {
+	if x != nil {
+		return x.Logins
+	}
+	return nil
+}
+
+func (x *Uses) GetOpenFolds() bool {
+	if x != nil {
+		return x.OpenFolds
+	}
+	return false
+}
+
+// Right is what one token, binding or operator key could do in a period.
+type Right struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holder        string                 `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`     // "token:ID", "binding:ID" or "operator"
+	Binding       string                 `protobuf:"bytes,2,opt,name=binding,proto3" json:"binding,omitempty"`   // ISSUER/NAME
+	Patterns      []string               `protobuf:"bytes,3,rep,name=patterns,proto3" json:"patterns,omitempty"` // without variables
+	Verbs         uint32                 `protobuf:"varint,4,opt,name=verbs,proto3" json:"verbs,omitempty"`      // an auth.Verb
+	Period        *Period                `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
+	LoginsFrom    int64                  `protobuf:"varint,6,opt,name=logins_from,json=loginsFrom,proto3" json:"logins_from,omitempty"` // a login from this time on may have lasted into the period
+	Person        string                 `protobuf:"bytes,7,opt,name=person,proto3" json:"person,omitempty"`                            // the name of the logins to which a temporary binding gives it
+	Group         bool                   `protobuf:"varint,8,opt,name=group,proto3" json:"group,omitempty"`                             // a temporary binding gives it to the logins of a group
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Right) Reset() {
+	*x = Right{}
+	mi := &file_audit_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Right) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Right) ProtoMessage() {}
+
+func (x *Right) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Right.ProtoReflect.Descriptor instead.
+func (*Right) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Right) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *Right) GetBinding() string {
+	if x != nil {
+		return x.Binding
+	}
+	return ""
+}
+
+func (x *Right) GetPatterns() []string {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+func (x *Right) GetVerbs() uint32 {
+	if x != nil {
+		return x.Verbs
+	}
+	return 0
+}
+
+func (x *Right) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *Right) GetLoginsFrom() int64 {
+	if x != nil {
+		return x.LoginsFrom
+	}
+	return 0
+}
+
+func (x *Right) GetPerson() string {
+	if x != nil {
+		return x.Person
+	}
+	return ""
+}
+
+func (x *Right) GetGroup() bool {
+	if x != nil {
+		return x.Group
+	}
+	return false
+}
+
+// History asks for the hash of a member's history of access: see control.History.Sum. It needs no caller.
+type History struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Count         uint64                 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *History) Reset() {
+	*x = History{}
+	mi := &file_audit_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *History) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*History) ProtoMessage() {}
+
+func (x *History) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use History.ProtoReflect.Descriptor instead.
+func (*History) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *History) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *History) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
 var File_audit_proto protoreflect.FileDescriptor
 
 const file_audit_proto_rawDesc = "" +
 	"\n" +
-	"\vaudit.proto\x12\fdsv.audit.v1\"\x88\x04\n" +
+	"\vaudit.proto\x12\fdsv.audit.v1\"\xa0\x04\n" +
 	"\x06Record\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x10R\x04time\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x18\n" +
@@ -2249,7 +2529,8 @@ const file_audit_proto_rawDesc = "" +
 	"\x04span\x18\x10 \x01(\x03R\x04span\x12\x16\n" +
 	"\x06summed\x18\x11 \x01(\bR\x06summed\x12\x1a\n" +
 	"\bsequence\x18\x12 \x01(\x04R\bsequence\x12\x18\n" +
-	"\areplica\x18\x13 \x01(\tR\areplica\"\xd4\x01\n" +
+	"\areplica\x18\x13 \x01(\tR\areplica\x12\x16\n" +
+	"\x06change\x18\x14 \x01(\tR\x06change\"\xd4\x01\n" +
 	"\x04Head\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05chain\x18\x02 \x01(\fR\x05chain\x12\x10\n" +
@@ -2280,7 +2561,7 @@ const file_audit_proto_rawDesc = "" +
 	"\bsequence\x18\x03 \x01(\x04R\bsequence\x12\x12\n" +
 	"\x04time\x18\x04 \x01(\x03R\x04time\">\n" +
 	"\x06Cursor\x124\n" +
-	"\tbookmarks\x18\x01 \x03(\v2\x16.dsv.audit.v1.BookmarkR\tbookmarks\"\xa9\x04\n" +
+	"\tbookmarks\x18\x01 \x03(\v2\x16.dsv.audit.v1.BookmarkR\tbookmarks\"\x86\x05\n" +
 	"\aRequest\x12.\n" +
 	"\x06newest\x18\x01 \x01(\v2\x14.dsv.audit.v1.NewestH\x00R\x06newest\x121\n" +
 	"\arelated\x18\x02 \x01(\v2\x15.dsv.audit.v1.RelatedH\x00R\arelated\x12%\n" +
@@ -2291,7 +2572,9 @@ const file_audit_proto_rawDesc = "" +
 	"\bown_head\x18\a \x01(\v2\x15.dsv.audit.v1.OwnHeadH\x00R\aownHead\x127\n" +
 	"\tinventory\x18\b \x01(\v2\x17.dsv.audit.v1.InventoryH\x00R\tinventory\x12(\n" +
 	"\x04part\x18\t \x01(\v2\x12.dsv.audit.v1.PartH\x00R\x04part\x12.\n" +
-	"\x06logins\x18\v \x01(\v2\x14.dsv.audit.v1.LoginsH\x00R\x06logins\x12+\n" +
+	"\x06logins\x18\v \x01(\v2\x14.dsv.audit.v1.LoginsH\x00R\x06logins\x12(\n" +
+	"\x04uses\x18\f \x01(\v2\x12.dsv.audit.v1.UsesH\x00R\x04uses\x121\n" +
+	"\ahistory\x18\r \x01(\v2\x15.dsv.audit.v1.HistoryH\x00R\ahistory\x12+\n" +
 	"\x04copy\x18\n" +
 	" \x01(\v2\x17.dsv.audit.v1.ChainNameR\x04copyB\n" +
 	"\n" +
@@ -2366,7 +2649,7 @@ const file_audit_proto_rawDesc = "" +
 	"\x06frames\x18\x06 \x01(\fR\x06frames\x12\x12\n" +
 	"\x04hash\x18\a \x01(\fR\x04hash\x12\x16\n" +
 	"\x06sender\x18\b \x01(\tR\x06sender\x12&\n" +
-	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xd0\x04\n" +
+	"\x04head\x18\t \x01(\v2\x12.dsv.audit.v1.HeadR\x04head\"\xea\x04\n" +
 	"\bResponse\x12\x14\n" +
 	"\x05chain\x18\x01 \x01(\fR\x05chain\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x18\n" +
@@ -2384,7 +2667,8 @@ const file_audit_proto_rawDesc = "" +
 	"\ftakes_copies\x18\r \x01(\bR\vtakesCopies\x12\x1a\n" +
 	"\bdiverged\x18\x0e \x01(\bR\bdiverged\x12/\n" +
 	"\x06logins\x18\x0f \x03(\v2\x17.dsv.audit.v1.LastLoginR\x06logins\x12#\n" +
-	"\rexpired_until\x18\x10 \x01(\x03R\fexpiredUntil\"9\n" +
+	"\rexpired_until\x18\x10 \x01(\x03R\fexpiredUntil\x12\x18\n" +
+	"\ahistory\x18\x11 \x01(\fR\ahistory\"9\n" +
 	"\tLastLogin\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\x06R\areplica\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\"\xbb\x01\n" +
@@ -2400,7 +2684,27 @@ const file_audit_proto_rawDesc = "" +
 	"\aProblem\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04time\x18\x02 \x01(\x03R\x04time\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detailB/Z-github.com/dsvault/dsv/internal/audit/auditpbb\x06proto3"
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xc2\x01\n" +
+	"\x04Uses\x12,\n" +
+	"\x06filter\x18\x01 \x01(\v2\x14.dsv.audit.v1.FilterR\x06filter\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\x04R\x04from\x12+\n" +
+	"\x06rights\x18\x03 \x03(\v2\x13.dsv.audit.v1.RightR\x06rights\x12,\n" +
+	"\x06logins\x18\x04 \x03(\v2\x14.dsv.audit.v1.RecordR\x06logins\x12\x1d\n" +
+	"\n" +
+	"open_folds\x18\x05 \x01(\bR\topenFolds\"\xe8\x01\n" +
+	"\x05Right\x12\x16\n" +
+	"\x06holder\x18\x01 \x01(\tR\x06holder\x12\x18\n" +
+	"\abinding\x18\x02 \x01(\tR\abinding\x12\x1a\n" +
+	"\bpatterns\x18\x03 \x03(\tR\bpatterns\x12\x14\n" +
+	"\x05verbs\x18\x04 \x01(\rR\x05verbs\x12,\n" +
+	"\x06period\x18\x05 \x01(\v2\x14.dsv.audit.v1.PeriodR\x06period\x12\x1f\n" +
+	"\vlogins_from\x18\x06 \x01(\x03R\n" +
+	"loginsFrom\x12\x16\n" +
+	"\x06person\x18\a \x01(\tR\x06person\x12\x14\n" +
+	"\x05group\x18\b \x01(\bR\x05group\"5\n" +
+	"\aHistory\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05untilB/Z-github.com/dsvault/dsv/internal/audit/auditpbb\x06proto3"
 
 var (
 	file_audit_proto_rawDescOnce sync.Once
@@ -2414,7 +2718,7 @@ func file_audit_proto_rawDescGZIP() []byte {
 	return file_audit_proto_rawDescData
 }
 
-var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_audit_proto_goTypes = []any{
 	(*Record)(nil),        // 0: dsv.audit.v1.Record
 	(*Head)(nil),          // 1: dsv.audit.v1.Head
@@ -2444,6 +2748,9 @@ var file_audit_proto_goTypes = []any{
 	(*Archive)(nil),       // 25: dsv.audit.v1.Archive
 	(*ArchivedChain)(nil), // 26: dsv.audit.v1.ArchivedChain
 	(*Problem)(nil),       // 27: dsv.audit.v1.Problem
+	(*Uses)(nil),          // 28: dsv.audit.v1.Uses
+	(*Right)(nil),         // 29: dsv.audit.v1.Right
+	(*History)(nil),       // 30: dsv.audit.v1.History
 }
 var file_audit_proto_depIdxs = []int32{
 	1,  // 0: dsv.audit.v1.Heads.heads:type_name -> dsv.audit.v1.Head
@@ -2458,41 +2765,47 @@ var file_audit_proto_depIdxs = []int32{
 	17, // 9: dsv.audit.v1.Request.inventory:type_name -> dsv.audit.v1.Inventory
 	22, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
 	12, // 11: dsv.audit.v1.Request.logins:type_name -> dsv.audit.v1.Logins
-	18, // 12: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
-	3,  // 13: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
-	4,  // 14: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.SortKey
-	0,  // 15: dsv.audit.v1.Related.to:type_name -> dsv.audit.v1.Record
-	3,  // 16: dsv.audit.v1.Sum.filter:type_name -> dsv.audit.v1.Filter
-	11, // 17: dsv.audit.v1.Sum.replicas:type_name -> dsv.audit.v1.Replicas
-	3,  // 18: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
-	5,  // 19: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
-	18, // 20: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
-	20, // 21: dsv.audit.v1.Bounds.unrecorded:type_name -> dsv.audit.v1.Period
-	20, // 22: dsv.audit.v1.Bounds.rolled_back:type_name -> dsv.audit.v1.Period
-	20, // 23: dsv.audit.v1.Bounds.long_folds:type_name -> dsv.audit.v1.Period
-	18, // 24: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
-	19, // 25: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
-	18, // 26: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
-	19, // 27: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
-	1,  // 28: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
-	0,  // 29: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
-	4,  // 30: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.SortKey
-	5,  // 31: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
-	27, // 32: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
-	1,  // 33: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
-	21, // 34: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
-	24, // 35: dsv.audit.v1.Response.logins:type_name -> dsv.audit.v1.LastLogin
-	26, // 36: dsv.audit.v1.Archive.chains:type_name -> dsv.audit.v1.ArchivedChain
-	0,  // 37: dsv.audit.v1.Archive.counts:type_name -> dsv.audit.v1.Record
-	1,  // 38: dsv.audit.v1.Archive.heads:type_name -> dsv.audit.v1.Head
-	18, // 39: dsv.audit.v1.ArchivedChain.name:type_name -> dsv.audit.v1.ChainName
-	19, // 40: dsv.audit.v1.ArchivedChain.bounds:type_name -> dsv.audit.v1.Bounds
-	22, // 41: dsv.audit.v1.ArchivedChain.segments:type_name -> dsv.audit.v1.Part
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	28, // 12: dsv.audit.v1.Request.uses:type_name -> dsv.audit.v1.Uses
+	30, // 13: dsv.audit.v1.Request.history:type_name -> dsv.audit.v1.History
+	18, // 14: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
+	3,  // 15: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
+	4,  // 16: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.SortKey
+	0,  // 17: dsv.audit.v1.Related.to:type_name -> dsv.audit.v1.Record
+	3,  // 18: dsv.audit.v1.Sum.filter:type_name -> dsv.audit.v1.Filter
+	11, // 19: dsv.audit.v1.Sum.replicas:type_name -> dsv.audit.v1.Replicas
+	3,  // 20: dsv.audit.v1.Export.filter:type_name -> dsv.audit.v1.Filter
+	5,  // 21: dsv.audit.v1.Export.after:type_name -> dsv.audit.v1.Bookmark
+	18, // 22: dsv.audit.v1.Inventory.asker:type_name -> dsv.audit.v1.ChainName
+	20, // 23: dsv.audit.v1.Bounds.unrecorded:type_name -> dsv.audit.v1.Period
+	20, // 24: dsv.audit.v1.Bounds.rolled_back:type_name -> dsv.audit.v1.Period
+	20, // 25: dsv.audit.v1.Bounds.long_folds:type_name -> dsv.audit.v1.Period
+	18, // 26: dsv.audit.v1.Holding.name:type_name -> dsv.audit.v1.ChainName
+	19, // 27: dsv.audit.v1.Holding.bounds:type_name -> dsv.audit.v1.Bounds
+	18, // 28: dsv.audit.v1.Part.name:type_name -> dsv.audit.v1.ChainName
+	19, // 29: dsv.audit.v1.Part.bounds:type_name -> dsv.audit.v1.Bounds
+	1,  // 30: dsv.audit.v1.Part.head:type_name -> dsv.audit.v1.Head
+	0,  // 31: dsv.audit.v1.Response.records:type_name -> dsv.audit.v1.Record
+	4,  // 32: dsv.audit.v1.Response.horizon:type_name -> dsv.audit.v1.SortKey
+	5,  // 33: dsv.audit.v1.Response.bookmark:type_name -> dsv.audit.v1.Bookmark
+	27, // 34: dsv.audit.v1.Response.problems:type_name -> dsv.audit.v1.Problem
+	1,  // 35: dsv.audit.v1.Response.heads:type_name -> dsv.audit.v1.Head
+	21, // 36: dsv.audit.v1.Response.holdings:type_name -> dsv.audit.v1.Holding
+	24, // 37: dsv.audit.v1.Response.logins:type_name -> dsv.audit.v1.LastLogin
+	26, // 38: dsv.audit.v1.Archive.chains:type_name -> dsv.audit.v1.ArchivedChain
+	0,  // 39: dsv.audit.v1.Archive.counts:type_name -> dsv.audit.v1.Record
+	1,  // 40: dsv.audit.v1.Archive.heads:type_name -> dsv.audit.v1.Head
+	18, // 41: dsv.audit.v1.ArchivedChain.name:type_name -> dsv.audit.v1.ChainName
+	19, // 42: dsv.audit.v1.ArchivedChain.bounds:type_name -> dsv.audit.v1.Bounds
+	22, // 43: dsv.audit.v1.ArchivedChain.segments:type_name -> dsv.audit.v1.Part
+	3,  // 44: dsv.audit.v1.Uses.filter:type_name -> dsv.audit.v1.Filter
+	29, // 45: dsv.audit.v1.Uses.rights:type_name -> dsv.audit.v1.Right
+	0,  // 46: dsv.audit.v1.Uses.logins:type_name -> dsv.audit.v1.Record
+	20, // 47: dsv.audit.v1.Right.period:type_name -> dsv.audit.v1.Period
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }
@@ -2511,6 +2824,8 @@ func file_audit_proto_init() {
 		(*Request_Inventory)(nil),
 		(*Request_Part)(nil),
 		(*Request_Logins)(nil),
+		(*Request_Uses)(nil),
+		(*Request_History)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2518,7 +2833,7 @@ func file_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_audit_proto_rawDesc), len(file_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

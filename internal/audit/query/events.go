@@ -71,6 +71,7 @@ func (q *Query) newest(
 	isBefore := func(p *auditpb.SortKey) bool { return before == nil || audit.CompareSortKeys(p, before) < 0 }
 	beyond := func(p *auditpb.SortKey) bool { return horizon != nil && audit.CompareSortKeys(p, horizon) < 0 }
 	for _, filter := range filters {
+		records = append(records, q.operatorRecords(filter)...)
 		// A member can have two records of a read: as its gateway, and as a holder.
 		query := &auditpb.Newest{Filter: filter, Before: before, Limit: uint32(2 * limit)}
 		for i, response := range q.queryAll(ctx, &auditpb.Request{Question: &auditpb.Request_Newest{Newest: query}}) {

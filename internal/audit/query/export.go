@@ -43,6 +43,7 @@ func (q *Query) Export(ctx context.Context, f dsv.AuditFilter, after string, lim
 		bookmark.Node = string(s.name.Node)
 		cursor.bookmarks[s.name] = bookmark
 	}
+	q.exportOperatorRecords(&page, cursor, f, limit)
 	page.Silent = sortedNodes(silent)
 	page.Gaps = append(page.Gaps, q.unreportedGaps(cursor, f, after == "")...)
 	q.compactCursor(cursor)

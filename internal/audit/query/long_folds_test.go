@@ -50,6 +50,11 @@ func (c *cluster) expectPolls(when string, count uint64, first, last time.Time) 
 			c.t.Fatalf("%s: %+v, want %d reads from %s to %s", when, u, count, first, last)
 		}
 	}
+	right := rightToRead("poller", fmt.Sprint("shop:K", polled-1), first, last.Add(time.Second))
+	users, _, err := c.query().Users(ctx, dsv.AuditFilter{}, []*auditpb.Right{right})
+	if err != nil || len(users[0]) != 1 || users[0][0].Uses != count || !users[0][0].LastUsed.Equal(last) {
+		c.t.Errorf("%s: the users of the right are %+v, %v", when, users, err)
+	}
 	for _, key := range []string{"K0", "K1000", fmt.Sprint("K", polled-1)} {
 		f := dsv.AuditFilter{Namespace: "shop", Key: key, Operation: dsv.AuditRead, Since: last}
 		events := c.events(f, 10)

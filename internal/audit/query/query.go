@@ -45,6 +45,8 @@ type Config struct {
 	Version func(path dsv.Path, set dsv.ShareSet, hint uint64) (number uint64, state string)
 	// Moves may be nil. Then no query follows a secret to another name.
 	Moves Moves
+	// Changes may be nil. Then no event comes from the history of access, or has anything of it.
+	Changes Changes
 }
 
 // Query is one query of the whole cluster. A member that fails to answer is not asked again.
@@ -198,6 +200,7 @@ func (q *Query) facts(r record) dsv.AuditFacts {
 	if caller == "" {
 		replica = ""
 	}
+	before, after := q.change(r.Record)
 	return dsv.AuditFacts{
 		Time:       timeOf(r.Time),
 		Last:       timeOf(r.Time + r.Span),
@@ -215,6 +218,8 @@ func (q *Query) facts(r record) dsv.AuditFacts {
 		RequestID:  r.RequestId,
 		Detail:     r.Detail,
 		Summed:     r.Summed,
+		Before:     before,
+		After:      after,
 	}
 }
 

@@ -185,17 +185,24 @@ func (q *Query) fetches(
 			}
 			return len(bySubject) <= maxSubjects
 		}
-		// In this order, a count that enters the chain meanwhile is at worst taken twice, and never missed.
-		if !s.isCopy && s.Bounds.GetLongFolds() != nil {
-			q.scan(ctx, s, requestFor(true), take)
-		}
-		q.scan(ctx, s, requestFor(false), take)
+		q.scanWithOpenFolds(ctx, s, requestFor, take)
 	})
 	subjects = make(map[audit.Subject]*fetches, len(bySubject))
 	for subject, c := range bySubject {
 		subjects[subject] = c.total()
 	}
 	return subjects, sums
+}
+
+// scanWithOpenFolds is scan for the counts of a source's open folds, and then for its chain. In this order, a count that
+// enters the chain meanwhile is at worst taken twice, and never missed.
+func (q *Query) scanWithOpenFolds(
+	ctx context.Context, s *source, requestFor func(openFolds bool) func(uint64) *auditpb.Request, each func(*auditpb.Response) bool,
+) {
+	if !s.isCopy && s.Bounds.GetLongFolds() != nil {
+		q.scan(ctx, s, requestFor(true), each)
+	}
+	q.scan(ctx, s, requestFor(false), each)
 }
 
 // sourceTallies has what each source reports about one subject.

@@ -60,7 +60,7 @@ It needs a token with the observe right and, without --dry-run, an admin token.`
 	apply.Flags().BoolVar(&dryRun, "dry-run", false, "show the difference, and change nothing")
 	q.Register(a, apply)
 	return cmdutil.Group("access", "Check who may use a secret, grant access for a time or by file, end logins",
-		accessWho(a), accessExplain(a), accessGrant(a), apply, accessExport(a), accessLogout(a))
+		accessWho(a), accessReview(a), accessExplain(a), accessGrant(a), apply, accessExport(a), accessLogout(a))
 }
 
 // applyChanges signs and sends changes, and prints those that were made. After a failure, it tries at most those that

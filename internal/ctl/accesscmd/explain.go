@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/review"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
@@ -92,7 +93,7 @@ func callerID(ctx context.Context, c *client.Client, name string) (string, error
 
 func explanation(w io.Writer, p dsv.Path, r dsv.Rights, lacking []string) {
 	output.Row(w, "caller", lookup.FormatSubject(r))
-	for _, claim := range claimTexts(r) {
+	for _, claim := range review.ClaimTexts(r.Claims) {
 		output.Row(w, "claim", claim)
 	}
 	output.Row(w, "secret", p.String())

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/review"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
@@ -27,28 +27,40 @@ const verbsOnSecrets = auth.AllVerbs &^ auth.Observe
 
 func accessWho(a *cmdutil.App) *cobra.Command {
 	var verbNames []string
+	var period periodFlags
 	cmd := a.Remote(&cobra.Command{
-		Use: "who ([NS:]KEY | NS:)", Short: "List who can read or change a secret or a namespace", Args: cmdutil.Args(0, 1),
+		Use: "who ([NS:]KEY | NS:)", Short: "List who can or could read or change a secret or a namespace", Args: cmdutil.Args(0, 1),
 		Long: `List the tokens and bindings that have a right to a secret, and the rules that
 give it. A token's row also covers its child tokens, and a binding's row covers
 its logins. Admin tokens are listed too: they cannot read secrets, but can
 create tokens that do.
 
 NS: asks about all secrets in and below a namespace. The note says if a rule
-reaches only a part of them.
+reaches only a part of them. A segment or a key may end in *, as in '*/prod:'.
 
 For an environment, the list also has those who can read the value in the layer
 that it comes from, and those who can write any layer.
 
-The secrets need not exist. It needs a token with the observe right.`,
-		Example:           "  dsvctl access who shop/prod:DB_PASSWORD --verb read\n  dsvctl access who shop/prod:",
+With --at or --since, it lists who had which right then, from when to when, and
+who granted it. For a binding, it also names those who logged in through it.
+The exit code is 6 if the answer may lack something, and a warning says what.
+
+The secrets need not exist. It needs a token with the observe right and, to
+name those who logged in, the audit right on all namespaces.`,
+		Example: `  dsvctl access who shop/prod:DB_PASSWORD --verb read
+  dsvctl access who shop/prod:
+  dsvctl access who '*/prod:' --verb read --since 90d`,
 		ValidArgsFunction: lookup.CompleteKeys(a),
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		wanted, err := secretVerbs(verbNames)
 		if err != nil {
 			return err
 		}
-		all, answer, err := rightsTo(cmd.Context(), a, c, append(list, a.FlagNamespace()+":")[0])
+		name := append(list, a.FlagNamespace()+":")[0]
+		if period.isGiven() {
+			return showPastRights(cmd.Context(), a, c, name, period, wanted)
+		}
+		all, answer, err := rightsTo(cmd.Context(), a, c, name)
 		if err != nil {
 			return err
 		}
@@ -74,19 +86,40 @@ The secrets need not exist. It needs a token with the observe right.`,
 	})
 	cmd.Flags().StringSliceVar(&verbNames, "verb", nil, "list only admins, and callers with one of these rights or presets")
 	lookup.CompleteVerbs(cmd, verbsOnSecrets)
+	period.register(cmd)
 	return cmd
 }
 
-// rightsTo returns the rights to a secret or to NS:, and the field that names it in the result.
-func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]layerRights, map[string]any, error) {
+// targetOf reads the name of a secret, NS:, or either with wildcards.
+func targetOf(a *cmdutil.App, name string) (none auth.Target, _ error) {
 	if err := a.RefuseEnvironmentAsNamespace(name); err != nil {
+		return none, err
+	}
+	hasNamespace := strings.Contains(name, ":")
+	switch {
+	case name == ":", strings.Contains(name, "/") && !hasNamespace:
+		return none, cmdutil.Usage("name a secret like shop/prod:KEY, or a namespace with its colon, like shop/prod:")
+	case hasNamespace:
+		return auth.ParseTarget(cmdutil.BareNamespace(name))
+	}
+	ns, err := a.Namespace()
+	if err != nil {
+		return none, err
+	}
+	return auth.ParseTarget(ns.String() + ":" + name)
+}
+
+// rightsTo returns the present rights to what targetOf reads, and the field that names it in the result.
+func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string) ([]layerRights, map[string]any, error) {
+	target, err := targetOf(a, name)
+	if err != nil {
 		return nil, nil, err
 	}
-	ns := cmdutil.BareNamespace(name)
-	switch {
-	case name == ":", strings.Contains(name, "/") && !strings.Contains(name, ":"):
-		return nil, nil, cmdutil.Usage("name a secret like shop/prod:KEY, or a namespace with its colon, like shop/prod:")
-	case ns != name:
+	if strings.Contains(name, "*") {
+		all, err := rightsToPattern(ctx, a, c, target)
+		return all, map[string]any{"pattern": target.String()}, err
+	}
+	if ns := cmdutil.BareNamespace(name); ns != name {
 		all, err := rightsToTree(ctx, a, c, ns)
 		return all, map[string]any{"namespace": ns}, err
 	}
@@ -96,6 +129,23 @@ func rightsTo(ctx context.Context, a *cmdutil.App, c *client.Client, name string
 	}
 	all, err := rightsToValue(ctx, a, c, p)
 	return all, map[string]any{"secret": p}, err
+}
+
+// rightsToPattern is rightsToTree for a target with wildcards.
+func rightsToPattern(ctx context.Context, a *cmdutil.App, c *client.Client, target auth.Target) ([]layerRights, error) {
+	listing, err := lookup.Access(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	layers, err := lookup.LayersOf(ctx, a, c, target)
+	if err != nil {
+		return nil, err
+	}
+	all := inLayer("", listing.WhoCanAccess(target, time.Now()))
+	for _, layer := range layers {
+		all = append(all, inLayer(layer.Root(), listing.WhoCanAccess(layer, time.Now()))...)
+	}
+	return withoutRepeats(all), nil
 }
 
 // rightsToTree computes the rights to a tree and to its layers from the cluster's lists, since nodes answer only for one secret.
@@ -165,15 +215,8 @@ func ruleText(e dsv.RuleEffect) string {
 	return fmt.Sprintf("role %s, rule %d: %s", e.Role, e.Number, cmp.Or(e.Prefix, "/"))
 }
 
-func claimTexts(r dsv.Rights) (texts []string) {
-	for _, claim := range slices.Sorted(maps.Keys(r.Claims)) {
-		texts = append(texts, claim+"="+strings.Join(r.Claims[claim], "|"))
-	}
-	return texts
-}
-
 func whoNote(r layerRights, e dsv.RuleEffect) string {
-	notes := claimTexts(r.Rights)
+	notes := review.ClaimTexts(r.Claims)
 	if r.Layer != "" {
 		notes = slices.Insert(notes, 0, "in the layer "+r.Layer)
 	}

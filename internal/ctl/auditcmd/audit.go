@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/audit/inquiry"
 	"github.com/dsvault/dsv/internal/base/lists"
-	"github.com/dsvault/dsv/internal/base/parse"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 	"github.com/dsvault/dsv/internal/ctl/lookup"
@@ -33,15 +31,7 @@ func New(a *cmdutil.App) *cobra.Command {
 // auditFlags select events.
 type auditFlags struct {
 	caller, operation, outcome string
-	since, until               timeBound
-}
-
-// timeBound is an instant that may lie ahead, as the end of a period does.
-type timeBound struct{ cmdutil.Instant }
-
-func (b *timeBound) Set(s string) (err error) {
-	b.Time, err = parse.Time(s, time.Now(), parse.Past)
-	return err
+	since, until               cmdutil.TimeBound
 }
 
 func (f *auditFlags) registerTimes(cmd *cobra.Command) {
@@ -187,6 +177,9 @@ func eventTable(w io.Writer, events []dsv.AuditEvent) {
 
 func eventNote(e dsv.AuditEvent) string {
 	note := cmp.Or(markText(e.Mark, e.Summed), e.Detail)
+	if e.Before+e.After != "" {
+		note += ": from [" + e.Before + "] to [" + e.After + "]"
+	}
 	if e.Replica == "" {
 		return note
 	}

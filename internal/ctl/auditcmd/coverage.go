@@ -1,7 +1,6 @@
 package auditcmd
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -112,19 +111,11 @@ func warnOfGaps(a *cmdutil.App, gaps []dsv.AuditGap) {
 		until := dsv.Time{Time: slices.MaxFunc(expired, time.Time.Compare)}
 		a.Note("WARNING: records before %s have expired (audit.keep)", output.FormatTime(until))
 	}
-	causes := map[string]string{
-		dsv.AuditEnded:   "a disk was lost or reverted to an older copy, or the cluster was restored",
-		dsv.AuditLost:    "they were dropped early",
-		dsv.AuditChanged: "some are damaged",
-		dsv.AuditSilent:  "it does not answer",
-
-		dsv.AuditUnrecorded: "it could not write its audit log",
-	}
 	for _, g := range gaps {
 		if g.Kind == dsv.AuditMoved {
 			a.Note("WARNING: records are missing%s: a secret was moved from a name that this token may not audit", periodText(g))
 		} else if g.Kind != dsv.AuditExpired {
-			a.Note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), cmp.Or(causes[g.Kind], g.Kind))
+			a.Note("WARNING: records of %s are missing%s: %s", g.Node, periodText(g), g.Cause())
 		}
 	}
 }

@@ -70,6 +70,13 @@ type ocsfEvent struct {
 	Source      ocsfObject   `json:"src_endpoint"`
 	Destination ocsfObject   `json:"dst_endpoint"`
 	Resources   []ocsfObject `json:"resources,omitempty"`
+	Unmapped    ocsfChange   `json:"unmapped,omitzero"`
+}
+
+// ocsfChange has what a change of access has replaced, and by what.
+type ocsfChange struct {
+	Before string `json:"before,omitempty"`
+	After  string `json:"after,omitempty"`
 }
 
 type ocsfMetadata struct {
@@ -122,6 +129,7 @@ func ocsfOf(r dsv.AuditRecord) ocsfEvent {
 		},
 		Source:      sourceOf(r),
 		Destination: ocsfObject{Name: string(r.Node)},
+		Unmapped:    ocsfChange{Before: r.Before, After: r.After},
 	}
 	user := ocsfObject{UID: r.Caller, Name: cmp.Or(r.CallerName, r.Caller, "anonymous")}
 	if r.Operation == dsv.AuditLogin {

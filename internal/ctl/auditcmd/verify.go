@@ -16,7 +16,7 @@ import (
 )
 
 func auditVerify(a *cmdutil.App) *cobra.Command {
-	var since timeBound
+	var since cmdutil.TimeBound
 	cmd := a.Remote(&cobra.Command{
 		Use: "verify", Short: "Check that no node's records were changed or dropped", Args: cmdutil.Args(0, 0),
 		Example: "  dsvctl audit verify",

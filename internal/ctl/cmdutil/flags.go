@@ -36,6 +36,14 @@ func (t *Instant) Set(s string) (err error) {
 	return err
 }
 
+// TimeBound is an Instant that may lie ahead, as the end of a period does.
+type TimeBound struct{ Instant }
+
+func (b *TimeBound) Set(s string) (err error) {
+	b.Time, err = parse.Time(s, time.Now(), parse.Past)
+	return err
+}
+
 // BareNamespace turns NS: into NS, also in a list with commas. It leaves any other text for its parser to refuse. So a
 // colon alone, as from a variable that is not set, never stands for all namespaces.
 func BareNamespace(text string) string {

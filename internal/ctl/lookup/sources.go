@@ -78,3 +78,29 @@ func LayersOutside(ctx context.Context, a *cmdutil.App, c *client.Client, tree s
 	}
 	return outside, nil
 }
+
+// LayersOf returns the secrets outside of a target that its environments now inherit.
+func LayersOf(ctx context.Context, a *cmdutil.App, c *client.Client, target auth.Target) (outside []auth.Target, _ error) {
+	recorded, err := c.Environments(ctx, dsv.EnvironmentsOptions{Below: target.Root()})
+	if code := dsv.CodeOf(err); err != nil && code != dsv.CodeDenied && code != dsv.CodeProtected {
+		return nil, err
+	}
+	for _, e := range append(recorded.Environments, ProjectEnvironments(a)...) {
+		for _, layer := range e.Inherits {
+			if inherited, ok := target.InLayer(e.Namespace, layer); ok && !slices.Contains(outside, inherited) {
+				outside = append(outside, inherited)
+			}
+		}
+	}
+	return outside, nil
+}
+
+// ProjectEnvironments returns the layers that only the project's file knows of.
+func ProjectEnvironments(a *cmdutil.App) (all []dsv.Inheritance) {
+	for _, e := range a.Settings.Project.Stacks() {
+		if ns, err := dsv.ParseNamespace(e.Own()); err == nil {
+			all = append(all, dsv.Inheritance{Namespace: ns, Inherits: a.Settings.LayersBelow(e.Own())})
+		}
+	}
+	return all
+}

@@ -140,6 +140,10 @@ func TestRoutesTimesRoles(t *testing.T) {
 		if rt.Guard == api.Authenticated && strings.Contains(rt.Pattern, "{ns}") { // The gateway asks for a right there.
 			allowed = owner
 		}
+		if rt.Pattern == "/v1/access/review" { // Who has used a right takes the verb audit too.
+			there += "?use=false"
+			absent = there
+		}
 		if strings.HasPrefix(rt.Pattern, "/v1/audit/") { // Their handlers ask for the right.
 			denied["no audit"] = n.Token(everything&^auth.Audit, "")
 			denied["other namespace"] = n.Token(everything, "team-ab", "team-b", "team-a/sub")

@@ -1,12 +1,14 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
+	"github.com/dsvault/dsv/internal/access/review"
 	"github.com/dsvault/dsv/internal/audit"
 	auditquery "github.com/dsvault/dsv/internal/audit/query"
 	"github.com/dsvault/dsv/internal/base/limit"
@@ -124,7 +126,9 @@ func queryAudit[T any](
 	versions := versionFinder{db: r.db, partitions: r.partitions, known: map[dsv.ShareSet]foundVersion{}, scanned: map[dsv.Path]uint64{}}
 	scope := audit.ScopeOf(s.Caller)
 	callerSince, secretSince := r.auditSubjectsSince(f)
+	changes := review.NewEvents(func() (control.History, error) { return replica.Read(r.db, control.ReadHistory) })
 	res, err := run(auditquery.New(auditquery.Config{
+		Changes:     changes,
 		CallerSince: callerSince,
 		SecretSince: secretSince,
 		Cluster:     r.peers.AuditCluster(s.proof(auth.Audit), scope),
@@ -136,7 +140,7 @@ func queryAudit[T any](
 		Moves:       moveFinder{db: r.db, partitions: r.partitions, tracker: meta.NewTracker(r.partitions.Count())},
 	}))
 	s.Recorder.Annotate(audit.Entry{Detail: queryDetail(r.db, name, f.Caller, res)})
-	return res, err
+	return res, cmp.Or(err, changes.Err())
 }
 
 // auditSubjectsSince returns when the caller and the secret of a filter were created. A time is 0 if that is not

@@ -142,6 +142,7 @@ func (a *AccessAdmin) auditSetting(ctx context.Context, set *metapb.Setting, err
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
 		e.Caller = authorOf(a.db, set.Author)
 		e.Detail = control.Summary(set)
+		e.Change = control.ChangeName(set)
 	}
 	audit.RecorderFrom(ctx).Annotate(e)
 }

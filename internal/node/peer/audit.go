@@ -65,6 +65,10 @@ func (c auditCluster) Query(ctx context.Context, to dsv.NodeID, q *auditpb.Reque
 }
 
 func (p *Peers) handleAudit(ctx context.Context, scope audit.Scope, q *auditpb.Request) (*auditpb.Response, error) {
+	if asked := q.GetHistory(); asked != nil {
+		sum, err := p.local.Load().Origins.HistorySum(asked.GetCount(), asked.GetUntil())
+		return &auditpb.Response{History: sum}, err
+	}
 	return p.audit.Serve(ctx, p.AuditCluster(Proof{}, audit.Scope{}), scope, q)
 }
 

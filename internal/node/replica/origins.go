@@ -40,6 +40,12 @@ func (o *Origins) HasOriginalStore(node dsv.NodeID) (original, known bool) {
 	return !restored && err == nil, err == nil
 }
 
+// HistorySum is [control.History.Sum] for this node's history of access.
+func (o *Origins) HistorySum(count uint64, until int64) ([]byte, error) {
+	history, err := Read(o.db, control.ReadHistory)
+	return history.Sum(count, until), err
+}
+
 // FirstWrite returns when the first version of any secret was committed, or math.MaxInt64 if there is none. known is
 // false while this node may lack that version.
 func (o *Origins) FirstWrite() (micros int64, known bool) {

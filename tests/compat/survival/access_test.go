@@ -58,6 +58,22 @@ var accessLines = []line{
 		shows: []string{"token: 401", "child: 401"},
 	},
 	{
+		name:  "the history of access",
+		kinds: []string{"setting change"},
+		level: format.History.Since(),
+		write: func(c *cell) {
+			token, err := c.Issue(c.ctx, c.api(), c.reads())
+			c.ok(nil, err)
+			c.set(auth.Revocation(token.ID), nil)
+		},
+		read: func(r *reader) {
+			found, err := r.api().ReviewAccess(r.ctx, dsv.ReviewQuery{Target: r.name, WithoutUse: true})
+			r.note("rights", slices.DeleteFunc(found.Rights, func(h dsv.HeldRight) bool { return h.Name != r.name }), err)
+			r.note("verified", found.Verified, nil)
+		},
+		shows: []string{`"granted_by":"`, `"ended_by":"`, "verified: true"},
+	},
+	{
 		name:  "child tokens and AppRole logins",
 		write: (*cell).family,
 		read:  func(r *reader) { r.try("child", "grandchild", "approle") },

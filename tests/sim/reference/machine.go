@@ -94,13 +94,13 @@ func (m *Machine) judge(body []byte) (outcomes []*metapb.TxRow, counts bool) {
 		return nil, false
 	}
 	if c := r.GetConfig(); c != nil {
-		return nil, r.Version == 1 && m.configure(c)
+		return nil, r.Version == 1 && m.configureWithHistory(c)
 	}
 	if m.config == nil || r.Version > m.config.Level {
 		return nil, false
 	}
 	if m.partition == commitlog.Control {
-		return nil, r.GetSetting() != nil && m.set(r.GetSetting())
+		return nil, r.GetSetting() != nil && m.setWithHistory(r.GetSetting())
 	}
 	switch b := r.Body.(type) {
 	case *metapb.Record_Commit:

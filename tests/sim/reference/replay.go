@@ -130,6 +130,8 @@ func (m *Machine) loadSetting(r *metapb.Row, err *error) {
 		m.deletedItems[id] = true
 	case "dlogout":
 		m.logouts[id] = parse[metapb.Logout](r.Value, err)
+	case "dchange":
+		m.changes = append(m.changes, parse[metapb.AccessChange](r.Value, err))
 	case "rp":
 		m.head.Offset, m.revision = number(r.Value), number(r.Value[8:])
 	}

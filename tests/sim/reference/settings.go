@@ -18,6 +18,7 @@ type settings struct {
 	items           map[string]*metapb.PolicyItem // by TYPE:ID
 	deletedItems    map[string]bool
 	logouts         map[string]*metapb.Logout
+	changes         []*metapb.AccessChange
 	revision        int64 // the offset after the newest setting that had an effect
 }
 
@@ -118,6 +119,9 @@ func (m *Machine) settingsDigest() (digest [32]byte) {
 	}
 	for _, logout := range m.logouts {
 		add("L", marshal(logout))
+	}
+	for _, change := range m.changes {
+		add("H", marshal(change))
 	}
 	for key := range m.deletedItems {
 		add("X", marshal(&metapb.PolicyItem{Id: key}))

@@ -269,6 +269,8 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/whoami", "", "", 200, nil},
 		{"GET", "/v1/access/who", "?namespace=team-a&key=K", "", 200, nil},
 		{"GET", "/v1/access/who", "?namespace=team-a", "", 400, nil},
+		{"GET", "/v1/access/review", "?target=team-*&since=30d&use=false", "", 200, nil},
+		{"GET", "/v1/access/review", "?at=1h&since=2h", "", 400, nil},
 		{"GET", "/v1/access/explain", "?namespace=team-a&key=K", "", 200, nil},
 		{"GET", "/v1/access/explain", "?namespace=team-a&key=K&role=a&token=b", "", 400, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},

@@ -52,6 +52,10 @@ func (Protocol) Routes() []api.Route {
 		{Method: get, Pattern: "/v1/policy", Guard: api.Observe, Handle: handler(call.listPolicy, "after")},
 		{Method: get, Pattern: "/v1/access/who", Guard: api.Observe, Handle: handler(call.who, "namespace", "key", "after")},
 		{
+			Method: get, Pattern: "/v1/access/review", Guard: api.Observe,
+			Handle: handler(call.review, "target", "since", "until", "at", "verb", "layers", "use", "format"),
+		},
+		{
 			Method: get, Pattern: "/v1/access/explain", Guard: api.Authenticated,
 			Handle: handler(call.explain, "namespace", "key", "token", "binding", "role"),
 		},

@@ -1,0 +1,143 @@
+package review
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit/auditpb"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// HasBindings reports whether logins had any of the rights.
+func (r *Review) HasBindings() bool {
+	return slices.ContainsFunc(r.rights, func(right *right) bool { return right.Kind == dsv.RightsOfBinding })
+}
+
+// Question returns what to ask the audit log. Without use, that is only who has logged in.
+func (r *Review) Question(use bool) (dsv.AuditFilter, []*auditpb.Right) {
+	f := dsv.AuditFilter{Since: r.result.Since.Time, Until: r.result.Until.Time}
+	if !use {
+		f.Operation = dsv.AuditLogin
+	}
+	created := map[string]int64{}
+	for _, c := range r.history.Changes {
+		if c.GetType() == auth.BindingType && len(c.GetBefore()) == 0 {
+			created[c.GetItem()] = c.GetAtUs()
+		}
+	}
+	return f, lists.Map(r.rights, func(right *right) *auditpb.Right {
+		verbs, _ := auth.ParseVerbs(right.Verbs) // They come from a Verb.
+		from, until := r.periodOf(right)
+		asked := &auditpb.Right{
+			Holder:     right.Kind + ":" + right.ID,
+			Patterns:   right.patterns,
+			Verbs:      uint32(verbs),
+			Period:     &auditpb.Period{From: from.UnixMicro(), Until: until.UnixMicro()},
+			LoginsFrom: from.UnixMicro(),
+		}
+		switch right.Kind {
+		case dsv.RightsOfOperator:
+			asked.Holder = auth.Operator
+		case dsv.RightsOfBinding:
+			asked.Binding = right.Name
+			if b := right.binding; !b.Expires.IsZero() {
+				asked.Person = auth.SoleElement(b.Claims[b.NameClaim])
+				asked.Group = b.NameClaim == ""
+			}
+			asked.LoginsFrom = max(oldestLiveLogin(right.binding, from), created[right.ID]-clockSkew.Microseconds())
+		}
+		return asked
+	})
+}
+
+// clockSkew is how far the log's clock may be ahead of a node's.
+const clockSkew = 10 * time.Second
+
+// oldestLiveLogin returns the earliest time of a login that may still be valid at a time.
+func oldestLiveLogin(b dsv.Binding, at dsv.Time) int64 {
+	if b.PeriodSeconds != 0 && b.MaxTTLSeconds == 0 {
+		return 0
+	}
+	return max(at.UnixMicro()-cmp.Or(b.MaxTTLSeconds, b.TTLSeconds)*dsv.MicrosPerSecond, 0)
+}
+
+// periodOf returns the part of a right's period that the review is about.
+func (r *Review) periodOf(right *right) (from, until dsv.Time) {
+	from = r.result.Since
+	if right.From.After(from.Time) {
+		from = right.From
+	}
+	return from, earliest(right.Until, r.result.Until)
+}
+
+// AddUsers takes the audit log's answer to the Question.
+func (r *Review) AddUsers(users [][]dsv.RightUser, coverage dsv.AuditCoverage, use bool) {
+	r.addAuditGaps(coverage.Gaps)
+	logouts := r.logouts()
+	for i, right := range r.rights {
+		from, until := r.periodOf(right)
+		for _, u := range users[i] {
+			u.LoggedOut = firstBetween(logouts[person{right.binding.Issuer, strings.ToLower(u.Name)}], u.LastLogin, until)
+			if u.Uses == 0 && !u.LoggedOut.IsZero() && !u.LoggedOut.After(from.Time) {
+				continue
+			}
+			right.Users = append(right.Users, u)
+			if u.LastUsed.After(right.LastUsed.Time) {
+				right.LastUsed = u.LastUsed
+			}
+		}
+		slices.SortFunc(right.Users, func(a, b dsv.RightUser) int {
+			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Caller, b.Caller))
+		})
+		switch {
+		case !use:
+		case !right.LastUsed.IsZero():
+			right.Used = dsv.UsedYes
+		case slices.ContainsFunc(coverage.Gaps, func(g dsv.AuditGap) bool { return overlaps(g.From, g.Until, from, until) }):
+			right.Used = dsv.UsedUnknown
+		default:
+			right.Used = dsv.UsedNo
+		}
+	}
+}
+
+// AddHiddenUsers notes that the caller may not learn who has logged in.
+func (r *Review) AddHiddenUsers() {
+	r.result.AddGap(dsv.ReviewGap{
+		Kind:   dsv.ReviewAudit,
+		Detail: "those who logged in are not named: that needs the audit right on all namespaces",
+	})
+}
+
+// person is a name, in lower case, at an issuer.
+type person struct{ issuer, name string }
+
+// logouts returns when admins have logged each person out.
+func (r *Review) logouts() map[person][]dsv.Time {
+	all := map[person][]dsv.Time{}
+	for _, c := range r.history.Changes {
+		if c.GetType() != auth.LogoutType {
+			continue
+		}
+		if logout := decode[metapb.Logout](c.GetAfter()); logout.GetName() != "" {
+			who := person{logout.GetIssuer(), strings.ToLower(logout.GetName())}
+			all[who] = append(all[who], dsv.TimeOf(c.GetAtUs()))
+		}
+	}
+	return all
+}
+
+// firstBetween returns the first of some times that lies after from and before until, or zero.
+func firstBetween(times []dsv.Time, from, until dsv.Time) dsv.Time {
+	for _, t := range times {
+		if t.After(from.Time) && t.Before(until.Time) {
+			return t
+		}
+	}
+	return dsv.Time{}
+}
