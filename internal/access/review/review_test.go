@@ -174,3 +174,17 @@ func TestNamesStayText(t *testing.T) {
 		}
 	}
 }
+
+// BenchmarkReplay has 200 tokens and 2,000 changes of their 20 roles.
+func BenchmarkReplay(b *testing.B) {
+	l := newLog()
+	for i := range 200 {
+		l.token(2, fmt.Sprint("t", i), fmt.Sprint(i%20), 0)
+	}
+	for i := range 2000 {
+		l.role(3+i/100, fmt.Sprint(i%20), "shop/prod", fmt.Sprint("team-", i/200, "/prod"))
+	}
+	for b.Loop() {
+		b.ReportMetric(float64(len(l.review(dsv.ReviewQuery{Target: "*/prod"}, nil).Result().Rights)), "rights")
+	}
+}
