@@ -1,83 +1,79 @@
 package console
 
 import (
-	"fmt"
+	"bytes"
 	"slices"
-	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 	"github.com/dsvault/dsv/internal/envfile/foreign"
 )
 
-// parseDotenv returns the variables of a plain .env file in its order. Like dsvctl secret import, it refuses
-// ciphertext, pointers into another vault, and values on which programs disagree.
-func parseDotenv(text []byte) ([]byte, error) {
-	const name = "the text"
-	var guard foreign.Guard
-	if excess := new(dotenv.Size).Add(text).Excess(); excess != "" {
-		return nil, dsv.Invalid("", name+" has more than "+excess+": split it")
-	}
-	if err := guard.CheckFile(name, text); err != nil {
-		return nil, err
-	}
+// readDotenv reads a plain .env file, and takes only values that all programs read alike.
+func readDotenv(text []byte) ([]variable, []dsv.Fault) {
 	file, faults := dotenv.Parse(text)
-	switch {
-	case len(faults) > 0:
-		return nil, foreign.ExplainUnreadable(name, text, refusal(faults[0]))
-	case len(file.References()) > 0:
-		return nil, dsv.Invalid("", name+" has secret() or enc(), so it is a template. Use dsvctl env encrypt")
-	case len(file.Assignments()) > dsv.MaxBatchOps:
-		return nil, dsv.Invalid("", fmt.Sprintf("one save takes up to %d changes. Use dsvctl secret import", dsv.MaxBatchOps))
-	}
-	if faults := file.ForeignFaults(guard); len(faults) > 0 {
-		return nil, refusal(faults[0])
-	}
-	marked, faults := file.Mark(nil, false)
-	defer func() {
-		for _, value := range marked.Values {
-			value.Wipe()
+	if len(faults) > 0 { // The other lines may have faults too.
+		rest := withoutLines(text, faults)
+		defer clear(rest)
+		if file, _ = dotenv.Parse(rest); file == nil {
+			return nil, faults
 		}
-	}()
-	if len(faults) > 0 {
-		return nil, foreign.ExplainUnreadable(name, text, refusal(faults[0]))
+	}
+	marked, unclear := file.Mark(nil, false)
+	if len(unclear) > 0 && (dotenv.Dialect{}).ExportedNames(text) != nil {
+		file.AssumeExported()
+		marked, unclear = file.Mark(nil, false)
+	}
+	if len(unclear) > 0 {
+		faults = append(faults, file.ExplainForeign(foreign.Guard{}, unclear)...)
+		marked, _ = file.Mark(nil, false, lists.Map(unclear, func(f dsv.Fault) string { return f.Name })...)
 	}
 	for _, skipped := range marked.Skipped {
 		if skipped.Detail != dotenv.EmptyDetail {
-			return nil, refusal(skipped)
-		}
-		if marked.Values[skipped.Name].Len() > 0 {
-			skipped.Detail = "was already assigned a different value: remove one of them"
-			return nil, refusal(skipped)
+			faults = append(faults, skipped)
 		}
 	}
 
-	var variables []dsv.Op
-	for _, a := range file.Assignments() {
-		if a.NameOnly { // The word may be a part of a value, so it is not shown.
-			return nil, refusal(dsv.Fault{Line: a.Line, Detail: "is not NAME=value"})
+	assignments := file.Assignments()
+	assigned := lists.Set(lists.FilterMap(assignments, func(a dotenv.Assignment) (string, bool) { return a.Name, !a.NameOnly }))
+	var variables []variable
+	for _, a := range assignments {
+		value, isMarked := marked.Values[a.Name]
+		switch {
+		case a.NameOnly && !assigned[a.Name]: // The word may be a part of a value, so it is not shown.
+			faults = append(faults, dsv.Fault{Line: a.Line, Detail: "is not NAME=value"})
+		case a.NameOnly:
+		case a.Empty:
+			variables = append(variables, variable{name: a.Name, line: a.Line})
+		case !a.Plain:
+			const detail = "has secret() or enc(), so this is a template: use dsvctl env encrypt"
+			faults = append(faults, dsv.Fault{Line: a.Line, Name: a.Name, Detail: detail})
+		case isMarked:
+			variables = append(variables, variable{a.Name, value, a.Line})
 		}
-		key, err := dsv.ParseKey(a.Name)
-		if err != nil {
-			return nil, refusal(dsv.Fault{Line: a.Line, Name: "the name", Detail: "cannot be that of a secret"})
-		}
-		if slices.ContainsFunc(variables, func(v dsv.Op) bool { return v.Key == key }) {
-			continue
-		}
-		variables = append(variables, dsv.Op{Kind: dsv.OpPut, Key: key, Value: marked.Values[a.Name]})
 	}
-
-	// The values bypass encoding/json, whose buffers cannot be wiped.
-	answer := []byte(`{"variables":`)
-	return append(dsv.AppendList(answer, variables, func(v dsv.Op) dsv.Secret { return v.Value }), '}'), nil
+	return variables, faults
 }
 
-func refusal(f dsv.Fault) error {
-	if f.Name != "" {
-		f.Detail = f.Name + " " + f.Detail
+// withoutLines returns a copy of text in which the lines of the faults are empty.
+func withoutLines(text []byte, faults []dsv.Fault) []byte {
+	lines := slices.Collect(bytes.Lines(text))
+	for _, f := range faults {
+		if 0 < f.Line && f.Line <= len(lines) {
+			lines[f.Line-1] = []byte("\n")
+		}
 	}
-	if strings.Contains(f.Detail, " --") {
-		f.Detail += ". The flags are those of dsvctl secret import"
+	return bytes.Join(lines, nil)
+}
+
+// readDialect reads a .env file as the named program does.
+func readDialect(name string, text []byte) ([]variable, []dsv.Fault) {
+	dialect, err := dotenv.ParseDialect(name)
+	if err != nil || !slices.Contains([]string{"compose", "docker", "node", "dotenv", "python", "systemd"}, name) {
+		return nil, []dsv.Fault{{Detail: "this format cannot be imported"}}
 	}
-	return dsv.Invalid("", fmt.Sprintf("line %d: %s", f.Line, f.Detail))
+	read, faults := dialect.Read(textfile.Decode(text))
+	return lists.Map(read, func(v dotenv.Variable) variable { return variable{name: v.Name, value: v.Value} }), faults
 }

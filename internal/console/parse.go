@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"time"
 	_ "time/tzdata" // A node's image and Windows have no list of zones.
 
@@ -24,13 +25,14 @@ func Parse(name string, body []byte) ([]byte, error) {
 	if len(body) > MaxParseBody {
 		return nil, dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the text is larger than 1 MiB")
 	}
+	if format, isFile := strings.CutPrefix(name, "file."); isFile {
+		return parseFile(format, body)
+	}
 	switch name {
 	case "time":
 		return parseTime(body)
 	case "selector":
 		return matchSelector(body)
-	case "dotenv":
-		return parseDotenv(body)
 	case "value":
 		return checkValue(body)
 	}

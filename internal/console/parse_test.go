@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
 // readImportCases reads a file of the cases that dsvctl secret import is tested with.
@@ -29,26 +31,73 @@ func TestDotenvIsReadAsAnImportReadsIt(t *testing.T) {
 		Values map[string]string
 	}
 	for _, c := range readImportCases[testCase](t, "dotenv.json") {
-		answer, err := Parse("dotenv", []byte(c.File))
-		if err != nil {
-			if c.Values != nil || strings.Contains(err.Error(), "hush") {
-				t.Errorf("%q: %v", c.File, err)
-			}
-			continue
-		}
-		var parsed struct {
-			Variables []struct {
-				Key   string
-				Value []byte
-			}
-		}
-		err = json.Unmarshal(answer, &parsed)
-		got := map[string]string{}
-		for _, v := range parsed.Variables {
-			got[v.Key] = string(v.Value)
-		}
-		if err != nil || c.Values == nil || !maps.Equal(got, c.Values) {
+		got, err := parseValues(t, "smart", c.File)
+		isRefused := err != nil
+		if isRefused != (c.Values == nil) || !maps.Equal(got, c.Values) || isRefused && strings.Contains(err.Error(), "hush") {
 			t.Errorf("%q gives %q, %v; want %q", c.File, got, err, c.Values)
+		}
+	}
+}
+
+func parseValues(t *testing.T, format, text string) (map[string]string, error) {
+	answer, err := Parse("file."+format, []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	var parsed struct {
+		Variables []struct {
+			Key   string
+			Value []byte
+		}
+	}
+	if err := json.Unmarshal(answer, &parsed); err != nil {
+		t.Fatal(err)
+	}
+	values := map[string]string{}
+	for _, v := range parsed.Variables {
+		values[v.Key] = string(v.Value)
+	}
+	return values, nil
+}
+
+func TestEachDownloadIsImported(t *testing.T) {
+	texts := []string{`$2b$10$abc`, `a'b$c`, `a\\b`, `"quoted"`, "a #b", " padded ", "two\nlines", "it's `x`", `C:\new`, "0123", "é🔑\u0085"}
+	for _, format := range []string{"smart", "compose", "docker", "node", "dotenv", "python", "systemd", "json", "yaml"} {
+		dialect, _ := dotenv.ParseDialect(format)
+		written := 0
+		for _, text := range texts {
+			file, faults := dialect.Export(map[string]dsv.Secret{"KEY": dsv.SecretOf([]byte(text))})
+			if len(faults) > 0 {
+				continue
+			}
+			written++
+			if got, err := parseValues(t, format, string(file)); got["KEY"] != text {
+				t.Errorf("%s: %q gives %q, %v", format, file, got, err)
+			}
+		}
+		if written < len(texts)-2 {
+			t.Errorf("%s holds only %d values", format, written)
+		}
+	}
+}
+
+func TestAllBadLinesAreNamed(t *testing.T) {
+	for _, c := range []struct{ format, text, want string }{
+		{"smart", "A=1\nB=a#hush\nC: hush\nD=op://a/hush/c\nE=$hush\n\nhush\nF=${A}\nG=secret(hush)\nA=hush", "2 3 4 5 7 8 9 10"},
+		{"smart", "{\n\"A\": [\"hush\"],\n\"B\": \"1\",\n\"B\": \"hush\",\n\"a b\": 1\n}", "2 4 5"},
+		{"json", "{\n\"A\": hush}", "2"},
+		{"json", "{\"A\": 1}\n{\"B\": \"hush\"}", "2"},
+		{"yaml", "A: {b: hush}\nB: 1\nC: op://a/hush/c", "1 3"},
+		{"compose", "A=$hush\nB=1\nC=${hush}", "1 3"},
+	} {
+		_, err := parseValues(t, c.format, c.text)
+		message := fmt.Sprint(err)
+		var lines []string
+		for _, match := range regexp.MustCompile(`(?m)^Line (\d+)`).FindAllStringSubmatch(message, -1) {
+			lines = append(lines, match[1])
+		}
+		if strings.Join(lines, " ") != c.want || strings.Contains(message, "hush") {
+			t.Errorf("%q: %s", c.text, message)
 		}
 	}
 }
@@ -60,7 +109,7 @@ func TestCiphertextIsRefused(t *testing.T) {
 			files = []string{c.Text, "A=1\nB" + files[0]}
 		}
 		for _, file := range files {
-			if _, err := Parse("dotenv", []byte(file)); err == nil || !strings.Contains(err.Error(), "encrypted by "+c.Tool) {
+			if _, err := Parse("file.smart", []byte(file)); err == nil || !strings.Contains(err.Error(), "encrypted by "+c.Tool) {
 				t.Errorf("%q: %v", file, err)
 			}
 		}

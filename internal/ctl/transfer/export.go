@@ -47,33 +47,11 @@ func (all Secrets) EncodeWithAttributes(attrs map[string]Attributes) (text []byt
 
 // EncodeEnv returns the secrets as variables in a dialect. It refuses names and values that the dialect cannot hold.
 func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
-	names := slices.Sorted(maps.Keys(all))
-	var template []byte
-	for _, name := range names {
-		template = append(template, name+"=secret("+name+")\n"...)
+	text, faults := to.Export(all)
+	if len(faults) > 0 {
+		return nil, exportRefusal(faults)
 	}
-	lookup := func(r dotenv.Ref) (dsv.Secret, bool) {
-		value, found := all[r.Key.String()]
-		return value, found
-	}
-	var text []byte
-	file, faults := dotenv.Parse(template)
-	for i := range faults {
-		faults[i].Detail = "cannot be the name of a variable"
-	}
-	if len(faults) == 0 {
-		text, faults = dotenv.Render(file, lookup, to)
-	}
-	if len(faults) == 0 {
-		return text, nil
-	}
-	for i, f := range faults { // The user has never seen this template, so the faults name the secret and no line.
-		if 0 < f.Line && f.Line <= len(names) {
-			faults[i].Name = names[f.Line-1]
-		}
-		faults[i].Line = 0
-	}
-	return nil, exportRefusal(faults)
+	return text, nil
 }
 
 func exportRefusal(faults []dsv.Fault) error {
@@ -88,8 +66,10 @@ func (all Secrets) EncodeShellExport() ([]byte, error) {
 		return text, err
 	}
 	defer clear(text)
-	return slices.Concat(text, []byte("export "+strings.Join(slices.Sorted(maps.Keys(all)), " ")+"\n")), nil
+	return slices.Concat(text, exportLine(slices.Sorted(maps.Keys(all)))), nil
 }
+
+func exportLine(names []string) []byte { return []byte("export " + strings.Join(names, " ") + "\n") }
 
 // CountDated counts the secrets whose expiry or due date an export of only the values would lose.
 func (all Secrets) CountDated(attrs map[string]Attributes) (count int) {

@@ -161,7 +161,7 @@ func (in *Importer) readDotenv(name string, text []byte) error {
 	values := file.PlainValues()
 	except := lists.FilterMap(file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.except().match(x.Name) })
 	m, faults := file.Mark(nil, in.Literal, except...)
-	if len(faults) > 0 && isExportIn(text, dotenv.Dialect{}) {
+	if len(faults) > 0 && (dotenv.Dialect{}).ExportedNames(text) != nil {
 		file.AssumeExported()
 		m, faults = file.Mark(nil, in.Literal, except...)
 	}
