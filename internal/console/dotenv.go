@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -14,7 +15,8 @@ import (
 // readDotenv reads a plain .env file, and takes only values that all programs read alike.
 func readDotenv(text []byte) ([]variable, []dsv.Fault) {
 	file, faults := dotenv.Parse(text)
-	if len(faults) > 0 { // The other lines may have faults too.
+	malformed := len(faults)
+	if malformed > 0 { // The other lines may have faults too.
 		rest := withoutLines(text, faults)
 		defer clear(rest)
 		if file, _ = dotenv.Parse(rest); file == nil {
@@ -54,7 +56,21 @@ func readDotenv(text []byte) ([]variable, []dsv.Fault) {
 			variables = append(variables, variable{a.Name, value, a.Line})
 		}
 	}
+	if malformed > 0 {
+		hideNames(faults[malformed:])
+	}
 	return variables, faults
+}
+
+// hideNames is for the lines of a malformed file, in which a name may be a part of the value above it.
+func hideNames(faults []dsv.Fault) {
+	for i, f := range faults {
+		if f.Name == "" {
+			continue
+		}
+		faults[i].Name = "the variable"
+		faults[i].Detail = strings.ReplaceAll(f.Detail, "--except "+f.Name, "--except")
+	}
 }
 
 // withoutLines returns a copy of text in which the lines of the faults are empty.

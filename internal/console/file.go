@@ -58,11 +58,12 @@ func parseFile(format string, text []byte) ([]byte, error) {
 }
 
 func readFile(format string, text []byte) ([]variable, []dsv.Fault) {
-	isObject := bytes.HasPrefix(bytes.TrimSpace(textfile.Decode(text)), []byte("{"))
+	// No .env file begins as a download in JSON or YAML does.
+	content := bytes.TrimSpace(textfile.Decode(text))
 	switch {
-	case format == "json", format == "smart" && isObject:
+	case format == "json", format == "smart" && bytes.HasPrefix(content, []byte("{")):
 		return readJSON(textfile.Decode(text))
-	case format == "yaml":
+	case format == "yaml", format == "smart" && bytes.HasPrefix(content, []byte(`"`)):
 		return readYAML(text)
 	case format == "smart":
 		return readDotenv(text)

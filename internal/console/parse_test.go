@@ -88,6 +88,7 @@ func TestAllBadLinesAreNamed(t *testing.T) {
 		{"json", "{\n\"A\": hush}", "2"},
 		{"json", "{\"A\": 1}\n{\"B\": \"hush\"}", "2"},
 		{"yaml", "A: {b: hush}\nB: 1\nC: op://a/hush/c", "1 3"},
+		{"smart", "\"A\": \"1\"\n\"B\": [hush]", "2"},
 		{"compose", "A=$hush\nB=1\nC=${hush}", "1 3"},
 	} {
 		_, err := parseValues(t, c.format, c.text)

@@ -62,8 +62,8 @@ func TestRelayForwardsOnlyForASession(t *testing.T) {
 		{"GET", "relay.test/v1/whoami", rl.sessions.newTicket(), 401, "not signed in"},
 		{"GET", "other.test/v1/whoami", key, 421, ""},
 		{"POST", "relay.test/v1/ns/a/env", key, 200, "Bearer dsv.a.b /v1/ns/a/env"},
-		{"POST", "relay.test/ui/parse/dotenv", key, 200, `"variables":[]`}, // The node would echo the request.
-		{"POST", "relay.test/ui/parse/dotenv", "", 401, "not signed in"},
+		{"POST", "relay.test/ui/parse/file.smart", key, 200, `"variables":[]`}, // The node would echo the request.
+		{"POST", "relay.test/ui/parse/file.smart", "", 401, "not signed in"},
 		{"POST", "relay.test/v1/token/children", key, 405, ""},
 		{"GET", "relay.test/ui/missing.js", "", 404, ""},
 		{"GET", "relay.test/ui/settings.json", "", 200, `"cluster":"staging"`},

@@ -17,4 +17,6 @@ import "./rights.mjs";
 import "./domains.mjs";
 import "./protected.mjs";
 import "./layers.mjs";
+import "./drafts.mjs";
+import "./downloads.mjs";
 import "./outage.mjs";

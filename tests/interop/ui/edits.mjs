@@ -21,7 +21,7 @@ test("an edit keeps CRLF, and an expiry goes only in plain sight", async (t) => 
   assert.ok(!(await get("edits", "ini")).expires);
 
   await click(row(page, "v1"), "Roll back");
-  await see(page, "which expires on");
+  await see(page, "It expires on");
   await inspect(page, "roll-back", false);
   await click(page.getByRole("dialog"), "Roll back");
   await see(page, "Stored version 3");
@@ -64,7 +64,7 @@ test("a due date moves without a version, and goes with its value", async (t) =>
   await click(page, "Edit");
   await type(page, "Due (optional)", "2020-06-15T12:00");
   await click(page, "Save");
-  await see(page, "Saved the due date");
+  await see(page, "Saved 1 change");
   const moved = await get("edits", "reminded");
   assert.deepEqual([moved.version, moved.due.slice(0, 7)], [1, "2020-06"]);
   await see(page, "years ago");
@@ -116,9 +116,9 @@ test("an import keeps fields and labels, and names what it drops", async (t) => 
   const page = await signedIn(t, "import?namespace=edits");
   await type(page, "Content", 'OBJECT={"a":2}\nWORD=b');
   await click(page, "Preview");
-  await see(row(page, "WORD"), "drops its expiry and its fields");
-  await click(page, "Store 2 changes");
-  await see(page, "Stored 2 changes");
+  await see(row(page, "WORD"), /Drops its expiry.*Drops its fields/);
+  await click(page, "Save 2 changes");
+  await see(page, "Saved 2 changes");
   const stored = await get("edits", "OBJECT");
   assert.deepEqual([stored.text, stored.json, stored.labels], ['{"a":2}', true, labels]);
 });
@@ -181,12 +181,14 @@ test("an edit does not replace a secret that was purged and created again", asyn
   ctl("secret purge reborn:KEY --yes");
   await put("reborn", { KEY: "theirs" });
   await click(list, "Review and save");
-  await see(list, "Somebody has stored version 1");
-  await click(file, "Store 1 change");
+  await see(list, "changed by somebody else");
+  await click(file, "Save 1 change");
   await see(file, "changed by somebody else");
   await click(page, "Save");
   await see(page, "changed by somebody else");
   assert.equal((await get("reborn", "KEY")).text, "theirs");
-  await click(page, "Replace version 1");
+  await click(page, "Keep my change");
+  await see(page, "Replaces version 1");
+  await click(page, "Save 1 change");
   await see(page, "Stored version 2");
 });

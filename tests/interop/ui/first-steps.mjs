@@ -14,6 +14,7 @@ test("the first secret, with the keyboard alone", async (t) => {
   await see(page, "No secrets here yet");
   await inspect(page, "empty");
   await activate("Create the first secret");
+  await page.getByRole("dialog").waitFor();
   await page.keyboard.type("billing");
   await page.keyboard.press("Tab");
   await page.keyboard.type("KEY");

@@ -74,11 +74,14 @@ test("the grid shows what is missing, and copies it with its form, dates and lab
 
   await settled(page);
   await click(page, "Copy missing to store/prod");
-  await see(page, "expires after 2 hours");
+  await see(row(page.getByRole("dialog"), "DB_PASSWORD"), "from store/dev");
+  await see(row(page.getByRole("dialog"), "LEASE"), "from store/staging");
   await page.getByLabel("From").selectOption("store/dev");
   await page.getByRole("checkbox", { name: "DB_PASSWORD" }).check();
   await page.getByRole("checkbox", { name: "search" }).uncheck();
   await click(page, "Copy 3 secrets");
+  await see(page, "expires after 2 hours");
+  await click(page, "Save 3 changes");
   await see(page, "Copied 3 secrets to store/prod");
   const lease = await get("store/prod", "LEASE");
   assert.equal(Date.parse(lease.expires) - Date.parse(lease.valid_from), 7_200_000);
@@ -91,6 +94,7 @@ test("the grid shows what is missing, and copies it with its form, dates and lab
   await click(page, "Generate");
   await inspect(page, "generator", false);
   await click(page, "Create");
+  await click(page, "Save 1 change");
   await see(row(page, "search"), /^B$/);
   assert.match(ctl("secret get store/prod:search --field token"), /^[A-Za-z0-9]{32}$/);
 });
@@ -101,11 +105,15 @@ test("a copy goes beyond one batch, and replaces nothing that has appeared meanw
   await put("many/a", values("C", 256));
   const page = await signedIn(t, "compare?namespaces=many/a,many/b");
   await click(page, "Copy missing to many/b");
-  await put("many/b", { B4: "theirs" });
   await click(page, "Copy 266 secrets");
-  await see(page, "Copied 8 of 266. For the rest: B4 exists already");
-  await page.getByRole("checkbox", { name: "B4" }).uncheck();
-  await click(page, "Copy 257 secrets");
+  await see(page, "This takes 3 transactions");
+  await put("many/b", { B4: "theirs" });
+  await click(page, "Save 266 changes");
+  await see(page, "Stored 8 of 266. For the rest: B4 exists already");
+  await click(page, "Drop my change");
+  await button(page, "Drop my change").waitFor({ state: "detached" });
+  await click(page, "Save 257 changes");
+  await see(page, "Copied 265 secrets");
   await see(page, "266 present");
   assert.equal((await get("many/b", "B4")).text, "theirs");
 });

@@ -113,7 +113,8 @@ export const visit = (page, route) =>
     (route) =>
       new Promise((done) => {
         addEventListener("hashchange", () => done(), { once: true });
-        location.hash = `#/${route}`;
+        if (location.hash === `#/${route}`) dispatchEvent(new HashChangeEvent("hashchange"));
+        else location.hash = `#/${route}`;
       }),
     route,
   );
@@ -124,7 +125,10 @@ export const type = (scope, label, text) =>
   scope.getByLabel(label, { exact: true }).and(scope.locator("input, textarea")).last().fill(text);
 export const row = (scope, hasText) => scope.locator("tbody tr").filter({ hasText });
 export const card = (page, name) => page.getByRole("region", { name, exact: true });
-export const settled = (page) => page.locator("[aria-busy]").first().waitFor({ state: "detached" });
+
+/** Waits until nothing is busy, except for a page that waits behind the sign-in. */
+export const settled = (page) =>
+  page.locator("[aria-busy]:not(body:has(> .cover) #app *)").first().waitFor({ state: "detached" });
 
 export async function see(scope, text) {
   try {

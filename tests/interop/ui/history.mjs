@@ -141,6 +141,7 @@ test("a long history comes in pages, and a large rollback says that it is severa
   await see(page, /^257 secrets$/);
   await page.getByLabel("Select all").check();
   await click(page, "Undelete");
+  await click(page.getByRole("dialog"), "Undelete");
   await see(page, "Undeleted 257 secrets");
   assert.deepEqual(await texts(ns, "K0", "OFTEN"), ["v", "v21"]);
 });

@@ -16,7 +16,6 @@ import {
   put,
   row,
   see,
-  settled,
   signedIn,
   startRelay,
   type,
@@ -82,6 +81,8 @@ for (const [way, begin] of Object.entries(ways)) {
     await click(page, "Save 1 change");
     await see(row(page, "DB_HOST"), `from ${app}/base`);
     await click(page, "Undelete DB_HOST");
+    await see(dialog, `Overrides the value of ${app}/base`);
+    await click(dialog, "Undelete");
     await button(page, "Delete DB_HOST").waitFor();
 
     await visit(page, `secrets?namespace=${app}/dev`);
@@ -99,7 +100,7 @@ for (const [way, begin] of Object.entries(ways)) {
     await click(page, "Preview");
     await see(row(page, "MAIL_KEY"), "same");
     await see(row(page, "MAPS_KEY"), `Overrides the value of ${app}/base`);
-    await click(page, "Store 1 change");
+    await click(page, "Save 1 change");
     await button(page, "Delete MAPS_KEY").waitFor();
 
     await visit(page, `secret?namespace=${app}/base&key=MAIL_KEY`);
@@ -122,8 +123,7 @@ test("a new secret names the layers' value that it overrides before it is stored
   await click(page, "Create");
   await see(dialog, "Overrides the value of bakery/base");
   assert.equal(await get("bakery/prod", "FLOUR"), null);
-  await settled(page);
-  await click(page, "Create");
+  await click(page, "Save 1 change");
   await see(page, "Stored version 1");
 
   await visit(page, "compare?around=bakery");

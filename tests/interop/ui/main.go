@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +16,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"time"
+
+	"github.com/compose-spec/compose-go/v2/dotenv"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/kit/cluster"
@@ -56,7 +59,9 @@ func run(command []string) error {
 		return err
 	}
 	defer c.Close()
-	control := httptest.NewServer(controlNodes(c))
+	mux := controlNodes(c)
+	mux.HandleFunc("POST /compose", readAsCompose)
+	control := httptest.NewServer(mux)
 	defer control.Close()
 
 	tests := exec.CommandContext(ctx, command[0], command[1:]...)
@@ -102,7 +107,7 @@ func configure(provider string) func(*cluster.Cluster, int) error {
 }
 
 // controlNodes lets the tests kill and start nodes, as in POST /n1/kill.
-func controlNodes(c *cluster.Cluster) http.Handler {
+func controlNodes(c *cluster.Cluster) *http.ServeMux {
 	mux := http.NewServeMux()
 	handle := func(node dsv.NodeID, verb string, act func() error) {
 		mux.HandleFunc(fmt.Sprintf("POST /%s/%s", node, verb), func(w http.ResponseWriter, _ *http.Request) {
@@ -116,4 +121,14 @@ func controlNodes(c *cluster.Cluster) http.Handler {
 		handle(c.NodeID(i), "start", c.Node(i).Start)
 	}
 	return mux
+}
+
+// readAsCompose answers with the variables that the parser of Docker Compose finds in the body.
+func readAsCompose(w http.ResponseWriter, r *http.Request) {
+	variables, err := dotenv.Parse(r.Body)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(variables) // The test notices a missing answer.
 }

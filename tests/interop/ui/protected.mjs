@@ -53,8 +53,8 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
   await visit(page, "import?namespace=mint");
   await type(page, "Content", "PASTED=unseen");
   await click(page, "Preview");
-  await click(page, "Store 1 change");
-  await see(page, "Stored 1 change");
+  await click(page, "Save 1 change");
+  await see(page, "Saved 1 change");
   for (const route of ["audit", "access", "cluster"]) {
     await visit(page, route);
     await see(page, "This is not available in end-to-end mode");

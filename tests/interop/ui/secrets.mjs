@@ -17,11 +17,13 @@ test("edit by fields, conflict, roll back, delete and undelete", async (t) => {
   await see(dialog, "changed by somebody else");
   await inspect(page, "conflict", false);
   assert.equal((await current()).text, "theirs");
-  await click(page, "Replace version 2");
+  await click(page, "Keep my change");
+  await see(page, "Replaces version 2");
+  await click(page, "Save 1 change");
   await see(page, "Stored version 3");
   const edited = await current();
   assert.deepEqual([edited.text, edited.json, edited.labels], [first.replace("one", "mine"), true, { owner: "shop" }]);
-  assert.equal(Date.parse(edited.expires), Date.parse(expires));
+  assert.ok(!edited.expires, "The expiry was removed by the other write, and not edited.");
 
   await click(row(page, "v1"), "Roll back");
   await click(dialog, "Roll back");
@@ -114,16 +116,17 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
   await see(page, "Line 1: DB is only a reference into 1Password");
   await type(page, "Content", "SMTP_HOST=mail\nSESSION_KEY='a$b#c'\nAPI_KEY=newer\nUNUSED=\n");
   await click(page, "Preview");
-  for (const [key, effect] of Object.entries({ SMTP: "same", SESSION: "new", API: "changed", UNUSED: "left out" }))
+  for (const [key, effect] of Object.entries({ SMTP: "same", SESSION: "new", API: "changed" }))
     await see(row(page, key), effect);
+  await see(page, "left out: UNUSED");
   await inspect(page, "import");
   await put("shop/staging", { API_KEY: "faster" });
-  await click(page, "Store 2 changes");
+  await click(page, "Save 2 changes");
   await see(page, "API_KEY was changed by somebody else");
   assert.equal(await get("shop/staging", "SESSION_KEY"), null);
-  await click(page, "Preview");
+  await click(page, "Keep my change");
   await see(page, "Replaces version 2");
-  await click(page, "Store 2 changes");
+  await click(page, "Save 2 changes");
   await see(page, "3 secrets");
   assert.equal((await get("shop/staging", "SESSION_KEY")).text, "a$b#c");
 
@@ -136,6 +139,7 @@ test("a .env file is stored whole or not at all, and namespaces are compared", a
 
 test("hostile names, labels and values stay text", async (t) => {
   const hostile = `"'><img src=x onerror=alert(1)>?a=b&c#+é`;
+  const typed = hostile.replaceAll("=", "%3D");
   const page = await signedIn(t, "secrets");
   async function staysText() {
     await settled(page);
@@ -143,8 +147,8 @@ test("hostile names, labels and values stay text", async (t) => {
     assert.equal(await page.locator("main img").count(), 0);
   }
   await click(page, "New secret");
-  await type(page, "Namespace", `__proto__/${hostile}`);
-  await type(page, "Key", `.${hostile}\u202e`);
+  await type(page, "Namespace", `__proto__/${typed}`);
+  await type(page, "Key", `.${typed}\u202e`);
   await click(page, "Fields");
   await click(page, "Add label");
   for (const label of ["Field name", "Field value", "Label name", "Label value"]) await type(page, label, hostile);

@@ -55,7 +55,8 @@ test("selected rows are revealed, copied and deleted, and a row undeletes what i
   await put(ns, { API_KEY: null });
   ctl(`secret destroy ${ns}:MAIL_KEY --versions 1 --yes`);
   await click(page, "Undelete API_KEY");
-  await see(page, "API_KEY was changed by somebody else");
+  await see(page, "changed by somebody else");
+  await click(page, "Drop my change");
   assert.equal(await get(ns, "API_KEY"), null);
   await click(page, "Undelete STRIPE_KEY");
   await button(page, "Edit STRIPE_KEY").waitFor();

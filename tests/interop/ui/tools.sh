@@ -2,7 +2,7 @@
 . tests/kit/once.sh
 tools=$PWD/.build
 # shellcheck disable=SC2046
-once ui npm install --silent --no-audit --no-fund --prefix "$tools/ui" $(tests/kit/pinned.sh npm playwright-core typescript prettier axe-core)
+once ui npm install --silent --no-audit --no-fund --prefix "$tools/ui" $(tests/kit/pinned.sh npm playwright-core typescript prettier axe-core dotenv)
 tools=$tools/ui
 
 # use_chromium exports the path of the browser as CHROMIUM.

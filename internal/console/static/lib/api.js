@@ -7,7 +7,15 @@
  */
 
 /** The token of all requests, and what happens when it is refused. */
-export const credentials = { token: "", onRefused: () => {} };
+export const credentials = {
+  token: "",
+  /** It is pending while the person is asked to sign in again. @type {PromiseWithResolvers<void> | undefined} */
+  renewal: undefined,
+  /** It ends when the person signs out, or another one signs in. */
+  person: new AbortController(),
+  onRefused: () => {},
+  onDenied: () => {},
+};
 
 /** An error of the API. Its status is 0 if nothing has answered. */
 export class Problem extends Error {
@@ -39,9 +47,36 @@ export function queryString(query) {
   return pairs.length > 0 ? "?" + new URLSearchParams(pairs) : "";
 }
 
-/** Returns the JSON of the answer with its position in the log, or throws a Problem. @param {string} path @param {Options} options */
+/**
+ * Returns the JSON of the answer with its position in the log, or throws a Problem. If the session has ended, a request
+ * without a token of its own waits until the same person has signed in again, and is then repeated.
+ * @param {string} path @param {Options} options
+ */
 export async function request(path, options = {}) {
-  const { body, method = body ? "POST" : "GET", query = {}, token = credentials.token, signal } = options;
+  if (options.token !== undefined) return send(path, options, options.token);
+  const { signal: person } = credentials.person;
+  async function whileSignedIn() {
+    await credentials.renewal?.promise;
+    person.throwIfAborted();
+  }
+  await whileSignedIn();
+  for (;;) {
+    const { token } = credentials;
+    try {
+      return await send(path, options, token);
+    } catch (error) {
+      if (hasStatus(error, 403)) credentials.onDenied();
+      if (!hasStatus(error, 401) || !token) throw error;
+      if (token === credentials.token) credentials.onRefused();
+    } finally {
+      await whileSignedIn(); // No page may go on behind the sign-in.
+    }
+  }
+}
+
+/** @param {string} path @param {Options} options @param {string} token */
+async function send(path, options, token) {
+  const { body, method = body ? "POST" : "GET", query = {}, signal } = options;
   const headers = new Headers({ Accept: "application/json" });
   if (token) headers.set("Authorization", "Bearer " + token);
   if (body && !(body instanceof Blob)) headers.set("Content-Type", "application/json");
@@ -67,7 +102,6 @@ export async function request(path, options = {}) {
   }
   const position = response.headers.get("DSV-Position");
   if (response.ok) return position ? { ...answer, position } : answer;
-  if (response.status === 401 && token && token === credentials.token) credentials.onRefused();
   if (answer?.code === "path_decoded") throw new Problem(500, answer); // Pages take a 404 for an absent secret.
   throw new Problem(response.status, answer);
 }

@@ -36,9 +36,9 @@ export const isRotated = ({ labels = {} }) =>
 /** @param {Limits} limits */
 export function limitNotes({ ttl_seconds: ttl, max_versions: most, no_destroy: locked }) {
   const notes = [];
-  if (ttl) notes.push(`In this namespace, a new value expires after ${duration(ttl)} at the latest.`);
+  if (ttl) notes.push(`Under a limit, a new value expires after ${duration(ttl)} at the latest.`);
   if (most && !locked)
-    notes.push(`This namespace keeps ${plural(most, "version")} of a secret, and a write destroys older ones.`);
+    notes.push(`A limit keeps ${plural(most, "version")} of a secret, and a write destroys older ones.`);
   return notes;
 }
 

@@ -102,38 +102,48 @@ export function form(action, ...content) {
   return element;
 }
 
-/** Opens a modal dialog, which leaves the document when it is closed. @param {string} title @param {...Content} content */
+/** Opens a modal dialog over any other. It leaves the document when it is closed. @param {string} title @param {...Content} content */
 export function openDialog(title, ...content) {
   const dialog = h("dialog", { "aria-label": title }, div("stack", h("h2", {}, title), content));
   dialog.onclose = () => dialog.remove();
   dialog.oninput = () => dialog.toggleAttribute("data-edited", dialog.querySelector(".value-input") !== null);
   dialog.onkeydown = (event) => {
-    const staysOpen = event.key === "Escape" && (isSending() || !mayLeaveDialog());
+    const staysOpen = event.key === "Escape" && (isSending(dialog) || !mayLeaveDialog(dialog));
     const isHeldEnter = event.key === "Enter" && event.repeat; // The key that opened the dialog must not confirm it.
     if (staysOpen || isHeldEnter) event.preventDefault();
   };
   document.querySelector("main")?.append(dialog);
   dialog.showModal();
+  return dialog;
 }
 
-export function closeDialog() {
-  for (const dialog of document.querySelectorAll("dialog")) {
+/** Closes one dialog, or all of the page. @param {?HTMLDialogElement} [only] */
+export function closeDialog(only) {
+  const all = document.querySelector("main")?.querySelectorAll("dialog") ?? [];
+  for (const dialog of only ? [only] : [...all].reverse()) {
     dialog.close();
     dialog.remove(); // The next dialog may open before the event of this one arrives.
   }
 }
 
-const isSending = () => document.querySelector("dialog form[aria-busy]") !== null;
+/** @param {?Element} dialog */
+const isSending = (dialog) => Boolean(dialog?.querySelector("form[aria-busy]"));
 
-export const hasEditedDialog = () => document.querySelector("dialog[open][data-edited]") !== null;
+const EDITED = "dialog[open][data-edited]";
 
-/** Asks the person if input would be lost. */
-export const mayLeaveDialog = () => !hasEditedDialog() || confirm("Discard what you have entered?");
+export const hasEditedDialog = () => document.querySelector(EDITED) !== null;
+
+/** Asks the person if input would be lost with one dialog, or with all. @param {Element} [only] */
+export function mayLeaveDialog(only) {
+  const losesInput = only ? only.matches(EDITED) : hasEditedDialog();
+  return !losesInput || confirm("Discard what you have entered?");
+}
 
 /** @param {string} closeText @param {...Content} others */
 export function dialogActions(closeText, ...others) {
   const close = button(closeText, () => {
-    if (!isSending()) closeDialog();
+    const dialog = close.closest("dialog");
+    if (!isSending(dialog)) closeDialog(dialog);
   });
   return div("actions end", close, others);
 }

@@ -12,10 +12,15 @@ const REDIRECT_URI = location.origin + "/ui/";
 const base64url = (bytes) => toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
-/** @param {Provider} provider @param {string} binding ISSUER/BINDING, BINDING or "" */
-export async function leaveForProvider(provider, binding) {
-  const pending = { state: random(), verifier: random(), binding, page: location.hash };
-  sessionStorage.setItem(PENDING, JSON.stringify(pending));
+/**
+ * @param {Provider} provider @param {string} binding ISSUER/BINDING, BINDING or ""
+ * @param {boolean} aside uses another tab, which hands its session to this one, so that this page is not unloaded
+ */
+export async function leaveForProvider(provider, binding, aside) {
+  const tab = aside ? window.open() : window;
+  if (!tab) throw new Error("The browser has blocked a new tab. Open the console in another tab, and sign in there.");
+  const pending = { state: random(), verifier: random(), binding, page: location.hash, aside };
+  tab.sessionStorage.setItem(PENDING, JSON.stringify(pending));
   const challenge = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(pending.verifier));
   const parameters = {
     response_type: "code",
@@ -28,7 +33,7 @@ export async function leaveForProvider(provider, binding) {
   };
   const url = new URL(provider.authorization_url);
   for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
-  location.assign(url);
+  tab.location.assign(url);
 }
 
 /** Completes the sign-in with the provider's answer in the address. @param {Provider} provider */
@@ -45,8 +50,9 @@ export async function returnFromProvider(provider) {
   const slash = pending.binding.indexOf("/"); // The node finds the end of an issuer whose name has slashes.
   const issuer = slash < 0 ? undefined : pending.binding.slice(0, slash);
   const binding = pending.binding.slice(slash + 1);
-  const { token } = await request("/v1/login", { body: { jwt, issuer, binding } });
+  const { token } = await request("/v1/login", { body: { jwt, issuer, binding }, token: "" });
   await begin(token);
+  if (pending.aside) window.close();
 }
 
 /** @param {Provider} provider @param {string} code @param {string} verifier @returns {Promise<string>} */

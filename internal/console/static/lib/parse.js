@@ -2,8 +2,8 @@
 
 /** @import {Name, Operation} from "./types.js" */
 import { hasStatus, request } from "./api.js";
-import { isProtected } from "./session.js";
-import { decodeValue, showName } from "./text.js";
+import { isProtected, refuseProtected } from "./session.js";
+import { decodeValue } from "./text.js";
 
 /** How many bytes one request takes. */
 const MAX_BODY = 1 << 20;
@@ -45,14 +45,13 @@ export async function selectByLabels(text, names, signal) {
 }
 
 /**
- * Returns the values of a .env file by name.
- * @param {string} namespace is where the values are to go @param {string} text @param {AbortSignal} signal
+ * Returns the values of a file by name.
+ * @param {string} namespace is where the values are to go @param {string} text @param {AbortSignal} [signal]
  */
-export async function parseDotenv(namespace, text, signal) {
-  if (isProtected(namespace))
-    throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
+export async function parseFile(namespace, text, signal, dialect = "smart") {
+  refuseProtected(namespace);
   /** @type {{variables: {key: string, value?: string}[]}} */
-  const { variables } = await request("/ui/parse/dotenv", { body: new Blob([text]), signal });
+  const { variables } = await request(`/ui/parse/file.${dialect}`, { body: new Blob([text]), signal });
   const values = new Map();
   for (const { key, value = "" } of variables) {
     const decoded = decodeValue(value);

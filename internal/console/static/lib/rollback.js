@@ -3,7 +3,7 @@
 /** @import {Authored, Entry, Operation} from "./types.js" */
 import { pages, request } from "./api.js";
 import { inheritsOf } from "./layers.js";
-import { Conflict, namespaceURL, readVersions, writeInBatches } from "./secrets.js";
+import { Conflict, isRepeat, namespaceURL, readVersions, write } from "./secrets.js";
 
 /**
  * @typedef {{key: string, action: string, version?: number, current?: number, compare?: boolean, detail?: string,
@@ -72,8 +72,10 @@ export async function planRollback(namespace, at, signal) {
  * Throws a Conflict, and writes nothing, if the namespace has changed since the plan was made.
  * @param {Plan} plan @param {Operation[]} operations are those of the chosen steps @param {AbortSignal} signal
  */
-export async function rollBack({ namespace, at, asPlanned }, operations, signal) {
-  const latest = await fetchSteps(namespace, at, signal);
-  if (latest.asPlanned !== asPlanned) throw new Conflict("The namespace has changed meanwhile. Nothing was stored.");
-  await writeInBatches(namespace, operations, "Rolled back");
+export async function rollBack(plan, operations, signal) {
+  const { namespace, at, asPlanned } = plan;
+  const isCurrent =
+    isRepeat(plan, namespace, operations) || (await fetchSteps(namespace, at, signal)).asPlanned === asPlanned;
+  if (!isCurrent) throw new Conflict("The namespace has changed meanwhile.");
+  await write(namespace, operations, plan);
 }

@@ -3,7 +3,7 @@
 /** @import {Query} from "./api.js" */
 /** @import {Found, Limits, Name, Operation, Path, Written} from "./types.js" */
 import { Problem, hasStatus, pages, request } from "./api.js";
-import { isProtected } from "./session.js";
+import { may, refuseProtected, session } from "./session.js";
 import { showName } from "./text.js";
 
 export const MAX_BATCH = 256;
@@ -11,11 +11,29 @@ const MAX_BATCH_BYTES = 4 << 20;
 const MAX_BATCH_LABELED = 8;
 const MAX_PAGE = 1000;
 
+/** For more secrets than this, their whole list is cheaper than a request for each. */
+const MAX_LOOKUPS = 16;
+
 /** Gets the event "read" whenever this tab has read a single value. */
 export const activity = new EventTarget();
 
+/** A write was refused. */
+export class Refusal extends Error {
+  /** How many operations earlier transactions of the same save have applied. */
+  stored = 0;
+}
+
 /** A write was refused, because the secret is no longer as the person saw it. */
-export class Conflict extends Error {}
+export class Conflict extends Refusal {}
+
+/** The answer to a write was lost, so it may have been applied. */
+export class UnknownOutcome extends Error {}
+
+/**
+ * The saves with an unknown outcome, by their origin. lostBy is the caller whose idempotency key has the answer.
+ * @type {WeakMap<object, {request: string, id: string, written: Written[], lostBy?: string}>}
+ */
+const unanswered = new WeakMap();
 
 /** Refuses the names that a browser would remove from a path. @param {string} name */
 function pathElement(name) {
@@ -40,7 +58,7 @@ export async function listNamespaces(signal, deleted = true) {
 
 /**
  * Yields the secrets of a namespace in pages, by default with the deleted ones.
- * @param {string} namespace @param {AbortSignal} signal @param {Query} filter @returns {AsyncGenerator<Name[]>}
+ * @param {string} namespace @param {AbortSignal | undefined} signal @param {Query} filter @returns {AsyncGenerator<Name[]>}
  */
 export async function* listSecrets(namespace, signal, filter = { deleted: true }) {
   for await (const page of pages(namespaceURL(namespace) + "/secrets", { limit: MAX_PAGE, ...filter }, signal)) {
@@ -54,7 +72,7 @@ export const listWithChanges = (namespace, signal) =>
 
 /**
  * Returns the secrets by key, by default with the deleted ones.
- * @param {string} namespace @param {AbortSignal} signal @param {Query} [filter]
+ * @param {string} namespace @param {AbortSignal} [signal] @param {Query} [filter]
  */
 export async function secretsByKey(namespace, signal, filter) {
   const names = (await Array.fromAsync(listSecrets(namespace, signal, filter))).flat();
@@ -91,12 +109,33 @@ export async function limitsOf(namespace) {
   }
 }
 
+/** Returns the limits in effect for one secret, if the caller may know them. @param {Path} path @returns {Promise<Limits | undefined>} */
+export async function ownLimits(path) {
+  try {
+    return may("history", path.namespace, path.key)
+      ? (await request(secretURL(path) + "/metadata")).effective
+      : undefined;
+  } catch (error) {
+    if (hasStatus(error, 403, 404)) return undefined;
+    throw error;
+  }
+}
+
 /** Returns the entry of one secret in its list. @param {Path} path @returns {Promise<Name | undefined>} */
 export async function findName({ namespace, key }) {
   const { names, position } = await request(namespaceURL(namespace) + "/secrets", {
     query: { prefix: key, limit: 1, deleted: true, sync_marks: true },
   });
   return names?.[0]?.key === key && !names[0].purged ? { ...names[0], namespace, position } : undefined;
+}
+
+/** Is findName for several keys, and may return more. @param {string} namespace @param {string[]} keys @param {AbortSignal} [signal] */
+export async function findNames(namespace, keys, signal) {
+  const names =
+    keys.length > MAX_LOOKUPS
+      ? [...(await secretsByKey(namespace, signal, { deleted: true, sync_marks: true })).values()]
+      : await Promise.all(keys.map((key) => findName({ namespace, key })));
+  return new Map(names.flatMap((name) => (name && !name.purged ? [[name.key, name]] : [])));
 }
 
 /** Reports whether a secret has changed in any way since it was seen. @param {Name} seen @param {Name} [latest] is from findName */
@@ -154,21 +193,6 @@ export async function readVersions(namespace, wanted, signal, onLost) {
   return found.map((secret) => ({ value: "", ...secret }));
 }
 
-/**
- * Reports whether another value has taken the number of a version that was read, as after a purge or a move.
- * @param {Path & Partial<Found>} seen
- */
-export async function isRecreated(seen) {
-  if (!seen.valid_from) return false;
-  try {
-    const now = await read(seen);
-    return now.version === seen.version && now.valid_from !== seen.valid_from;
-  } catch (error) {
-    if (hasStatus(error, 404, 410)) return false;
-    throw error;
-  }
-}
-
 /** Splits writes into batches that each fit one transaction. @param {Operation[]} operations */
 export function splitBatches(operations) {
   /** @type {{operations: Operation[], bytes: number, labeled: number}[]} */
@@ -193,54 +217,65 @@ export function splitBatches(operations) {
   return batches.map((batch) => batch.operations);
 }
 
-/**
- * Applies all operations or none. One that has `seen` is refused if its secret has changed since that was read.
- * @param {string} namespace @param {Operation[]} operations
- * @returns {Promise<Written[]>}
- */
-export async function write(namespace, operations) {
-  if (isProtected(namespace))
-    throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
-  const conditional = operations.map(({ seen, ...rest }) => ({ ...rest, if_unchanged_since: seen?.position }));
-  try {
-    const options = { body: { operations: conditional }, idempotencyKey: crypto.randomUUID() };
-    return (await request(namespaceURL(namespace) + "/batch", options)).results;
-  } catch (error) {
-    if (
-      hasStatus(error, 404, 409, 412) &&
-      ["exists", "not_found", "expired", "version_mismatch"].includes(error.code)
-    ) {
-      const { op, key } = operations[Math.max(0, error.index - 1)];
-      const what =
-        op === "create" && error.code === "exists" ? "exists already" : "was changed by somebody else meanwhile";
-      throw new Conflict(`${showName(key)} ${what}. Nothing was stored.`);
-    }
-    if (hasStatus(error, 410) && error.code === "destroyed") {
-      const { key } = operations[Math.max(0, error.index - 1)];
-      throw new Error(`The value of ${showName(key)} was destroyed, and cannot come back. Nothing was stored.`);
-    }
-    if (hasStatus(error, 0, 504)) {
-      throw new Error("It is not known whether the change was stored. Look at the secret before you try again.");
-    }
-    throw error;
-  }
+/** @param {Operation[]} operations */
+const asSent = (operations) => operations.map(({ seen, ...rest }) => ({ ...rest, if_unchanged_since: seen?.position }));
+
+/** @param {string} namespace @param {Operation[]} operations */
+const requestOf = (namespace, operations) => JSON.stringify([namespace, asSent(operations)]);
+
+/** Reports whether a write would repeat one whose answer was lost. @param {object} origin @param {string} namespace @param {Operation[]} operations */
+export function isRepeat(origin, namespace, operations) {
+  return unanswered.has(origin) && unanswered.get(origin)?.request === requestOf(namespace, operations);
 }
 
 /**
- * Applies operations in as few transactions as they fit. If a later one fails, the error says how many were applied.
- * @param {string} namespace @param {Operation[]} operations @param {string} done begins that error, like "Copied"
- * @param {(batch: Operation[]) => void} [onStored]
+ * Applies operations in as few transactions as they fit. One that has `seen` is refused if its secret has changed since
+ * that was read. After an UnknownOutcome, the same call goes on under the same idempotency key.
+ * @param {string} namespace @param {Operation[]} operations @param {object} origin tells a repeat from a new save
+ * @returns {Promise<Written[]>}
  */
-export async function writeInBatches(namespace, operations, done, onStored) {
-  let count = 0;
-  for (const batch of splitBatches(operations)) {
+export async function write(namespace, operations, origin) {
+  refuseProtected(namespace);
+  const earlier = isRepeat(origin, namespace, operations) && unanswered.get(origin);
+  const save = earlier || { request: requestOf(namespace, operations), id: crypto.randomUUID(), written: [] };
+  unanswered.delete(origin);
+  for (const batch of splitBatches(operations.slice(save.written.length))) {
+    const stored = save.written.length;
+    const options = { body: { operations: asSent(batch) }, idempotencyKey: `${save.id}-${stored}` };
     try {
-      await write(namespace, batch);
+      save.written.push(...(await request(namespaceURL(namespace) + "/batch", options)).results);
+      save.lostBy = undefined;
     } catch (error) {
-      if (count === 0 || !(error instanceof Error)) throw error;
-      throw new Error(`${done} ${count} of ${operations.length}. For the rest: ${error.message}`);
+      if (!(error instanceof Problem)) throw error;
+      const progress = stored > 0 ? `Stored ${stored} of ${operations.length}. For the rest: ` : "";
+      const isLost = [0, 500, 502, 504].includes(error.status);
+      const isVerdict = [404, 409, 410, 412].includes(error.status); // Only these are kept under a key.
+      if (isLost || (save.lostBy && !isVerdict)) {
+        save.lostBy ??= session.me?.caller;
+        unanswered.set(origin, save);
+        const advice = "It is not known whether this was stored. Try again: it will not be stored twice.";
+        throw new UnknownOutcome(`${progress}${error.message.replace(/\.?$/, ".")} ${advice}`);
+      }
+      const refusal = refusalOf(error, batch);
+      const isOtherCaller = save.lostBy && save.lostBy !== session.me?.caller;
+      const outcome = isOtherCaller
+        ? "Your last try may have been stored."
+        : `Nothing ${stored > 0 ? "more " : ""}was stored.`;
+      refusal.message = `${progress}${refusal.message} ${outcome}`;
+      refusal.stored = stored;
+      throw refusal;
     }
-    count += batch.length;
-    onStored?.(batch);
   }
+  return save.written;
+}
+
+/** @param {Problem} problem @param {Operation[]} batch */
+function refusalOf({ code, index, message }, batch) {
+  const { op, key } = batch[Math.max(0, index - 1)];
+  const name = showName(key);
+  if (op === "create" && code === "exists") return new Conflict(`${name} exists already.`);
+  if (["exists", "not_found", "expired", "version_mismatch"].includes(code))
+    return new Conflict(`${name} was changed by somebody else meanwhile.`);
+  if (code === "destroyed") return new Refusal(`The value of ${name} was destroyed, and cannot come back.`);
+  return new Refusal(`${index > 0 ? `${name}: ` : ""}${message.replace(/\.?$/, ".")}`);
 }

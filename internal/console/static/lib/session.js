@@ -3,14 +3,15 @@
 
 /** @import {Identity, Settings} from "./types.js" */
 import { credentials, hasStatus, request } from "./api.js";
+import { showName } from "./text.js";
 
 const STORED = "dsv.session";
 
 /** It reaches the tabs of the same origin in the same profile of the browser. */
 const otherTabs = new BroadcastChannel(STORED);
 
-/** @type {{settings: Settings, me: ?Identity}} */
-export const session = { settings: {}, me: null };
+/** @type {{settings: Settings, me: ?Identity, onSignIn: () => void}} */
+export const session = { settings: {}, me: null, onSignIn: () => {} };
 
 /**
  * Reports whether the caller has a verb on a secret, on some secret of a namespace, or without one anywhere. This only
@@ -34,39 +35,55 @@ export function isProtected(namespace) {
   return session.me?.protected?.some((prefix) => !prefix || `${namespace}/`.startsWith(`${prefix}/`)) ?? false;
 }
 
-/** Returns who has a token, with the rights as the nodes' own code describes them. @param {string} token @param {AbortSignal} [signal] */
-async function identify(token, signal) {
-  const me = await request("/v1/whoami", { token, signal });
-  const { rights } = await request("/ui/ask/rights", { token, signal, body: {} });
+/** Throws before a value of a protected namespace can reach a node. @param {string} namespace */
+export function refuseProtected(namespace) {
+  if (isProtected(namespace))
+    throw new Error(`${showName(namespace)} is protected: no node may see its values. Nothing was sent. Use dsvctl.`);
+}
+
+/** Returns who has a token, or the session, with the rights as the nodes' own code describes them. @param {string} [token] @returns {Promise<Identity>} */
+async function identify(token) {
+  const [me, { rights }] = await Promise.all([
+    request("/v1/whoami", { token }),
+    request("/ui/ask/rights", { token, body: {} }),
+  ]);
   return { ...me, rights };
 }
 
-/** @param {string} token */
-async function use(token) {
-  session.me = await identify(token);
-  credentials.token = token;
+/** Asks for the caller's rights again, since they can change during a session. */
+export async function refreshRights() {
+  session.me = await identify();
 }
 
-/** Signs in with a token that was made for this tab. @param {string} token */
+/** @param {string} token @param {Identity} me */
+function use(token, me) {
+  credentials.token = token;
+  session.me = me;
+  session.onSignIn();
+}
+
+/** Signs in with a token that was made for the console, also in the tabs that wait for one. @param {string} token */
 export async function begin(token) {
   sessionStorage.setItem(STORED, token);
-  await use(token);
+  use(token, await identify(token));
+  otherTabs.postMessage({ offered: token });
 }
 
 /** Signs in again after a reload. */
 export async function resume() {
   const token = sessionStorage.getItem(STORED);
   try {
-    if (token) await use(token);
+    if (token) use(token, await identify(token));
   } catch (error) {
     if (!hasStatus(error, 401)) throw error;
     forget();
   }
 }
 
-/** Hands the stored token to each tab that asks, and ends the session when a tab that has it signs out. */
+/** Hands the stored token to each tab that asks, takes one while there is none, and follows a tab that signs out. */
 export function shareSession() {
   otherTabs.addEventListener("message", ({ data }) => {
+    if (data.offered && !session.me) consider(data.offered);
     const token = sessionStorage.getItem(STORED);
     if (!token || !session.me) return;
     if (data.wanted) otherTabs.postMessage({ offered: token });
@@ -74,23 +91,16 @@ export function shareSession() {
   });
 }
 
-/**
- * Asks the open tabs for their session, and takes the first that works, unless the signal has ended by then.
- * @param {() => void} joined @param {AbortSignal} signal
- */
-export function joinSession(joined, signal) {
-  /** @param {MessageEvent} event */
-  async function consider({ data: { offered: token } }) {
-    const me = token && (await identify(token, signal).catch(() => null));
-    if (!me || session.me) return;
-    sessionStorage.setItem(STORED, token);
-    credentials.token = token;
-    session.me = me;
-    joined();
-  }
-  otherTabs.addEventListener("message", consider, { signal });
-  otherTabs.postMessage({ wanted: true });
+/** Takes the token of another tab if it is the first that works. @param {string} token */
+async function consider(token) {
+  const me = await identify(token).catch(() => null);
+  if (!me || session.me) return;
+  sessionStorage.setItem(STORED, token);
+  use(token, me);
 }
+
+/** Asks the open tabs for their session. */
+export const joinSession = () => otherTabs.postMessage({ wanted: true });
 
 /** Signs in with the ticket of a link from dsvctl ui. @param {string} ticket */
 export async function redeem(ticket) {
@@ -112,7 +122,7 @@ export async function signInWithToken(token) {
   } catch (error) {
     if (hasStatus(error, 401)) throw new Error("This token is wrong, has expired or was revoked.");
     forget();
-    return use(token); // Not every cluster and token can have children. This sign-in ends with a reload.
+    return use(token, await identify(token)); // Not every cluster and token can have children. This sign-in ends with a reload.
   }
   await begin(child.token);
 }

@@ -161,6 +161,10 @@ export function deferred(load) {
   return element;
 }
 
+/** How many more rows the tables of this page were asked for, by their columns. A save must not fold them again. */
+const unfolded = new Map();
+addEventListener("hashchange", ({ oldURL, newURL }) => oldURL === newURL || unfolded.clear());
+
 /**
  * Returns a table that builds its rows only when they are to be seen. A column without a name has actions.
  * @template Item
@@ -168,9 +172,14 @@ export function deferred(load) {
  */
 export function table(columns, items, cells, step = ROWS_AT_ONCE) {
   const body = h("tbody");
-  const more = button("", extend, "more");
+  const more = button("", unfold, "more");
+  const id = columns.join();
+  function unfold() {
+    unfolded.set(id, (unfolded.get(id) ?? 0) + step);
+    extend();
+  }
   function extend() {
-    for (const item of items.slice(body.rows.length, body.rows.length + step)) {
+    for (const item of items.slice(body.rows.length, step + (unfolded.get(id) ?? 0))) {
       body.append(
         h(
           "tr",

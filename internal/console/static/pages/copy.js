@@ -1,9 +1,10 @@
-// The dialog that copies secrets to a namespace which lacks them. It never replaces or overrides a live value.
+// The dialog that copies secrets to a namespace which lacks them. It offers none that would replace or override a live value.
 
-/** @import {Found, Limits, Name, Operation} from "../lib/types.js" */
+/** @import {Found, Limits, Name} from "../lib/types.js" */
+/** @import {Edit} from "./change.js" */
 /** @import {Column} from "./grid.js" */
 import { div, fill, h } from "../lib/dom.js";
-import { RENEWED_BY, limitNotes } from "../lib/effects.js";
+import { RENEWED_BY } from "../lib/effects.js";
 import { isProduction } from "../lib/environments.js";
 import {
   closeDialog,
@@ -18,11 +19,13 @@ import {
   submit,
 } from "../lib/forms.js";
 import { effectOf, secretsThrough } from "../lib/layers.js";
-import { isLive, limitsOf, readListed, secretsByKey, writeInBatches } from "../lib/secrets.js";
+import { isLive, limitsOf, readListed, secretsByKey } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { plural, showName, someOf, spellNamespace } from "../lib/text.js";
-import { button, deadlines, labelBadges, muted, notice, table, toast } from "../lib/widgets.js";
+import { plural, readPath, showName, someOf } from "../lib/text.js";
+import { button, deadlines, labelBadges, muted, table } from "../lib/widgets.js";
+import { Change } from "./change.js";
 import { openCreator } from "./editor.js";
+import { review } from "./review.js";
 
 /** @param {Column} source @param {Column} target @param {string} key */
 export function copyable(source, target, key) {
@@ -39,7 +42,7 @@ export function chooseTarget(namespace, names, done, signal) {
   const keys = [...source.names.keys()];
   const box = namespaceInput();
   async function next() {
-    const to = spellNamespace(box.value);
+    const to = readPath(box.value).namespace;
     const target = { namespace: to, names: may("list", to) ? await secretsByKey(to, signal) : new Map() };
     const missing = keys.filter((key) => !isLive(target.names.get(key)));
     if (missing.length === 0) throw hasAll(to);
@@ -71,32 +74,22 @@ export async function openCopier(columns, target, keys, done, signal) {
   const copier = submit("");
   const present = keys.filter((key) => isLive(target.names.get(key)));
   const inherited = keys.filter((key) => !present.includes(key) && effect.override(key)?.layer);
-  const remaining = new Set(keys.filter((key) => !present.includes(key) && !inherited.includes(key)));
-  if (remaining.size === 0) throw hasAll(target.namespace);
+  const remaining = keys.filter((key) => !present.includes(key) && !inherited.includes(key));
+  if (remaining.length === 0) throw hasAll(target.namespace);
   /** @param {Name} name */
   const doubtOf = (name) => effect.override(name.key)?.note ?? doubt(name, target);
   /** @type {Set<string>} */
   let chosen = new Set();
 
-  function offered() {
-    const source = sources[from.selectedIndex];
-    return [...source.names.values()].filter(({ key }) => remaining.has(key) && copyable(source, target, key));
+  /** Each key comes from the chosen source, or else from the nearest one that has it. @param {string} key */
+  function sourceOf(key) {
+    return [sources[from.selectedIndex], ...sources].find((source) => copyable(source, target, key));
   }
 
   function offer() {
-    const harmless = offered().filter((name) => keys.length === 1 || !doubtOf(name));
-    chosen = new Set(harmless.map((name) => name.key));
-    show();
-  }
-
-  function show() {
-    const names = offered();
-    const elsewhere = remaining.size - names.length;
-    fill(
-      list,
-      table(["Key", "Details"], names, cells),
-      elsewhere > 0 && muted(`Other sources have ${plural(elsewhere, "more key")}.`),
-    );
+    const names = remaining.flatMap((key) => sourceOf(key)?.names.get(key) ?? []);
+    chosen = new Set(names.filter((name) => keys.length === 1 || !doubtOf(name)).map((name) => name.key));
+    fill(list, table(["Key", "Details"], names, cells));
     showCount();
   }
 
@@ -115,44 +108,33 @@ export async function openCopier(columns, target, keys, done, signal) {
     };
     return [
       h("label", { class: "cell name" }, box, showName(name.key)),
-      div("chips", deadlines(name), labelBadges(copiedLabels(name)), muted(doubtOf(name))),
+      div(
+        "chips",
+        sources.length > 1 && muted(`from ${showName(name.namespace)}`),
+        deadlines(name),
+        labelBadges(copiedLabels(name)),
+        muted(doubtOf(name)),
+      ),
     ];
   }
 
   async function copy() {
-    const source = sources[from.selectedIndex];
-    const [found, { names }, now] = await Promise.all([
-      readListed(
-        [...chosen].flatMap((key) => source.names.get(key) ?? []),
-        signal,
-      ),
-      secretsThrough(source.namespace, signal),
-      effectOf(target.namespace, "put", [...chosen], signal),
-    ]);
-    const arrived = [...chosen].filter((key) => now.override(key)?.layer).map(showName);
-    if (arrived.length > 0)
-      throw new Error(`${showName(target.namespace)} now inherits ${someOf(arrived)}. Nothing was stored.`);
-    const operations = found.map((secret) => creation({ ...secret, labels: names.get(secret.key)?.labels }, limits));
-    try {
-      await writeInBatches(target.namespace, operations, "Copied", (batch) => {
-        for (const { key } of batch) {
-          chosen.delete(key);
-          remaining.delete(key);
-        }
-      });
-    } catch (error) {
-      show();
-      done();
-      throw error;
-    }
-    closeDialog();
-    toast(`Copied ${plural(found.length, "secret")} to ${showName(target.namespace)}.`);
-    done();
+    const bySource = Map.groupBy(chosen, sourceOf);
+    const found = await Promise.all(
+      [...bySource].map(([source, some]) => (source ? readWithLabels(source, some, signal) : [])),
+    );
+    const { namespace } = target;
+    const changes = found
+      .flat()
+      .map((secret) => new Change({ namespace, key: secret.key }, undefined, copyOf(secret, limits)));
+    /** @param {number} count */
+    const success = (count) => `Copied ${plural(count, "secret")} to ${showName(namespace)}.`;
+    await review(changes, { confirmed: true, success, done, shrunk: done, signal });
   }
 
   function enterInstead() {
     closeDialog();
-    return openCreator(target.namespace, keys[0], done, sources[from.selectedIndex].names.get(keys[0])?.namespace);
+    return openCreator(target.namespace, keys[0], done, sourceOf(keys[0])?.names.get(keys[0])?.namespace);
   }
 
   offer();
@@ -161,16 +143,21 @@ export async function openCopier(columns, target, keys, done, signal) {
     `Copy to ${showName(target.namespace)}`,
     form(
       copy,
-      field("From", from),
+      field(sources.length > 1 ? "From, where several have a key" : "From", from),
       list,
       present.length > 0 && muted(`Keys that already exist there keep their values: ${someOf(present.map(showName))}.`),
       inherited.length > 0 && muted(`Keys that it inherits keep their values: ${someOf(inherited.map(showName))}.`),
-      effect.sharing && notice("warn", effect.sharing),
-      limitNotes(limits).map((text) => notice("warn", text)),
       muted("A copy has the value, labels, expiry and due date of its source, and does not follow later changes."),
       dialogActions("Cancel", keys.length === 1 && button("Enter another value", enterInstead), copier),
     ),
   );
+}
+
+/** @param {Column} source @param {string[]} keys @param {AbortSignal} signal */
+async function readWithLabels(source, keys, signal) {
+  const listed = keys.flatMap((key) => source.names.get(key) ?? []);
+  const [found, { names }] = await Promise.all([readListed(listed, signal), secretsThrough(source.namespace, signal)]);
+  return found.map((secret) => ({ ...secret, labels: names.get(secret.key)?.labels }));
 }
 
 /** Returns the reason why a copy may be unwanted, if there is one. @param {Name} name @param {Column} target */
@@ -191,12 +178,11 @@ function copiedLabels({ labels = {} }) {
   return Object.fromEntries(Object.entries(labels).filter(([name]) => !dropped.includes(name)));
 }
 
-/** @param {Found} found @param {Limits} limits of the target @returns {Operation} */
-function creation(found, limits) {
-  const { key, value, json, due } = found;
+/** @param {Found} found @param {Limits} limits of the target @returns {Edit} */
+function copyOf(found, limits) {
+  const { value, json, due } = found;
   const labels = copiedLabels(found);
   const limitStartsAgain = found.ttl_seconds && limits.ttl_seconds;
   const expires = limitStartsAgain ? undefined : found.expires;
-  const metadata = Object.keys(labels).length > 0 ? { labels } : undefined;
-  return { op: "create", key, value, json, due, expires, metadata };
+  return { value, json, due, expires, labels: Object.keys(labels).length > 0 ? labels : undefined };
 }

@@ -2,14 +2,14 @@
 
 /** @import {Name} from "../lib/types.js" */
 import { Problem, request } from "../lib/api.js";
-import { h } from "../lib/dom.js";
+import { div, fill, h } from "../lib/dom.js";
 import { closeDialog, dialogActions, field, form, openDialog, select, submit } from "../lib/forms.js";
 import { secretsThrough } from "../lib/layers.js";
 import { namespaceURL } from "../lib/secrets.js";
 import { plural, showName, someOf } from "../lib/text.js";
 import { muted, notice, toast } from "../lib/widgets.js";
 
-const FORMATS = [
+export const FORMATS = [
   { dialect: "smart", extension: "env", title: ".env for most programs" },
   { dialect: "compose", extension: "env", title: ".env for Docker Compose" },
   { dialect: "docker", extension: "env", title: ".env for docker run" },
@@ -25,51 +25,74 @@ const VARIABLE = /^[A-Za-z_][\w.-]*$/;
 
 /** @param {string} namespace @param {Name[]} names @param {AbortSignal} signal */
 export function openDownload(namespace, names, signal) {
-  const keys = names.map((name) => name.key);
-  const variables = keys.filter((key) => VARIABLE.test(key));
-  const others = keys.filter((key) => !VARIABLE.test(key)).map(showName);
-  const format = select(
-    FORMATS.map(({ title }) => title),
-    {},
-  );
-  async function download() {
-    const { dialect, extension } = FORMATS[format.selectedIndex];
-    saveFile(`${namespace.replaceAll("/", "-")}.${extension}`, await render(namespace, variables, dialect, signal));
-    closeDialog();
-    toast(`Downloaded ${plural(variables.length, "secret")}.`);
+  const keys = names.map((name) => name.key).sort();
+  const titles = FORMATS.map(({ title }) => title);
+  const format = select(titles, { onchange: update });
+  const saver = submit("");
+  const omission = div("stack");
+
+  /** Only a .env file needs keys that are names of variables. @param {string} key */
+  const fits = (key) => FORMATS[format.selectedIndex].extension !== "env" || VARIABLE.test(key);
+
+  function update() {
+    const others = keys.filter((key) => !fits(key)).map(showName);
+    const warning = `Keys that are not names of variables are left out: ${someOf(others)}. JSON and YAML have them.`;
+    fill(omission, others.length > 0 && notice("warn", warning));
+    fill(saver, `Download ${plural(keys.length - others.length, "secret")}`);
+    saver.disabled = others.length === keys.length;
   }
-  const saver = submit(`Download ${plural(variables.length, "secret")}`);
-  saver.disabled = variables.length === 0;
+
+  async function download() {
+    const chosen = FORMATS[format.selectedIndex];
+    const included = keys.filter(fits);
+    saveFile(
+      `${namespace.replaceAll("/", "-")}.${chosen.extension}`,
+      await render(namespace, included, chosen, signal),
+    );
+    closeDialog();
+    toast(`Downloaded ${plural(included.length, "secret")}.`);
+  }
+  update();
   openDialog(
     `Download from ${showName(namespace)}`,
     form(
       download,
       field("Format", format),
-      others.length > 0 && notice("warn", `Keys that are not names of variables are left out: ${someOf(others)}.`),
+      omission,
       muted("The file is not encrypted. Keep it out of git, and delete it when you are done."),
       dialogActions("Cancel", saver),
     ),
   );
 }
 
-/** @param {string} namespace @param {string[]} keys @param {string} dialect @param {AbortSignal} signal @returns {Promise<string>} */
-async function render(namespace, keys, dialect, signal) {
+/** @param {string} namespace @param {string[]} keys @param {(typeof FORMATS)[0]} format @param {AbortSignal} signal @returns {Promise<string>} */
+async function render(namespace, keys, { dialect, extension }, signal) {
   const { names, refusal } = await secretsThrough(namespace, signal);
   if (refusal) throw new Error(`Nothing was downloaded. ${refusal.message}.`);
   const fault = keys.map((key) => names.get(key)?.fault).find(Boolean);
   if (fault) throw new Error(`Nothing was downloaded. ${fault}.`);
-  /** @param {string} key */
-  function line(key) {
+
+  // A template takes only names of variables, so in a document the keys have numbers until it is rendered.
+  const isDocument = extension !== "env";
+  /** @param {string} key @param {number} index */
+  function line(key, index) {
     const layer = names.get(key)?.namespace ?? namespace;
-    return `${key}=secret(${layer === namespace ? "" : `${layer}:`}${key})\n`;
+    return `${isDocument ? `K${index}` : key}=secret(${layer === namespace ? "" : `${layer}:`}${key})\n`;
   }
   const text = keys.map(line).join("");
   try {
-    return (await request(namespaceURL(namespace) + "/env", { query: { dialect }, body: { text }, signal })).rendered;
+    /** @type {{rendered: string}} */
+    const { rendered } = await request(namespaceURL(namespace) + "/env", {
+      query: { dialect },
+      body: { text },
+      signal,
+    });
+    if (!isDocument) return rendered;
+    return rendered.replace(/^( *)"?K(\d+)"?:/gm, (_, indent, index) => `${indent}${JSON.stringify(keys[index])}:`);
   } catch (error) {
     if (!(error instanceof Problem) || error.faults.length === 0) throw error;
     const faults = error.faults.map(({ name, code, detail }) => {
-      if (name) return `${name}: ${detail}`;
+      if (name) return `${(isDocument && keys[Number(name.slice(1))]) || name}: ${detail}`;
       // The node's own advice for a binary value fits only a template.
       return code === "unprocessable" ? "A value is binary. Leave it out, or use dsvctl secret export" : detail;
     });

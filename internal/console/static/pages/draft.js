@@ -1,19 +1,21 @@
-// The changes that are not saved yet. They live in this tab's memory, and outlast a visit to another page.
+// What is typed and not saved yet. It lives in this tab's memory, and outlasts a visit to another page.
 
-/** @import {Found, Name, Operation} from "../lib/types.js" */
-import { ownExpiry } from "../lib/effects.js";
-import { mergeFields } from "../lib/fields.js";
-import { input } from "../lib/forms.js";
-import { checkValue } from "../lib/parse.js";
-import { MAX_BATCH, findName, hasChanged, isRecreated, read } from "../lib/secrets.js";
-import { may } from "../lib/session.js";
-import { decodeValue, encodeValue, showName, spellKey } from "../lib/text.js";
+/** @import {Name, Path} from "../lib/types.js" */
+/** @import {Base, Edit} from "./change.js" */
+import { hasEditedDialog, input } from "../lib/forms.js";
+import { checkValue, parseFile } from "../lib/parse.js";
+import { readPath, showAlone, showName } from "../lib/text.js";
+import { Change } from "./change.js";
 import { valueInput } from "./value-input.js";
 
-/** The version that a change replaces. It has its value if the caller may read. @typedef {Name & Partial<Found>} Base */
+/** The changed rows of each list. @type {Map<string, Set<Change>>} */
+const drafts = new Map();
 
-/** @type {Map<string, Set<Change>>} */
-export const drafts = new Map();
+/**
+ * The inputs of the import page, by the namespace in its address.
+ * @type {Map<string, {target: HTMLInputElement, format: HTMLSelectElement, file: HTMLTextAreaElement}>}
+ */
+export const imports = new Map();
 
 /** @param {string} namespace */
 export function draftOf(namespace) {
@@ -25,119 +27,100 @@ export function draftOf(namespace) {
 /** Leaves out the rows that were only opened. @param {string} namespace */
 export const unsaved = (namespace) => [...draftOf(namespace)].filter((change) => change.touched);
 
-export const unsavedNamespaces = () => [...drafts.keys()].filter((namespace) => unsaved(namespace).length > 0);
+/** Returns the pages that have something unsaved. */
+export function unsavedPages() {
+  const lists = [...drafts.keys()].filter((namespace) => unsaved(namespace).length > 0);
+  const files = [...imports.keys()].filter((namespace) => imports.get(namespace)?.file.value);
+  return [
+    ...lists.map((namespace) => ({ page: "secrets", namespace })),
+    ...files.map((namespace) => ({ page: "import", namespace })),
+  ];
+}
+
+export const hasUnsaved = () => unsavedPages().length > 0 || hasEditedDialog();
 
 /** Takes the values that were read and not changed out of memory. */
 export function dropUntouched() {
   for (const namespace of drafts.keys()) drafts.set(namespace, new Set(unsaved(namespace)));
 }
 
+export function dropAll() {
+  drafts.clear();
+  imports.clear();
+}
+
 /** Adds the deletion of all these secrets, or throws. It discards nothing that was typed. @param {string} namespace @param {Name[]} names */
 export function draftDeletions(namespace, names) {
   const draft = draftOf(namespace);
   const keys = new Set(names.map((name) => name.key));
-  const replaced = [...draft].filter((change) => keys.has(change.fixedKey));
-  const edited = replaced.find((change) => change.touched && !change.deletes);
+  const replaced = [...draft].filter((change) => change.original && keys.has(change.key));
+  const edited = replaced.find((change) => change instanceof TypedChange && change.touched);
   if (edited) throw new Error(`${showName(edited.key)} has an unsaved value. Undo that first, or leave it out.`);
-  const others = unsaved(namespace).filter((change) => !keys.has(change.fixedKey));
-  if (others.length + names.length > MAX_BATCH)
-    throw new Error(`One save takes up to ${MAX_BATCH} changes. Select fewer, or use dsvctl secret delete -r.`);
   for (const change of replaced) draft.delete(change);
-  for (const name of names) draft.add(new Change(namespace, name, true));
+  for (const name of names) draft.add(new Change(name, name, { op: "delete" }));
 }
 
-/** A new secret, a new value or a deletion. It owns its inputs, so they keep their text while no page shows them. */
-export class Change {
-  /** The secret as it was at the last check. @type {Name | undefined} */
-  latest;
-  conflict = false;
-  error = "";
-  #rebased = false;
+/** Spells a name so that its input takes no part of it for a value or for another name. @param {string} name */
+export const asTyped = (name) => showAlone(name).replaceAll("=", "%3D");
 
-  /** @param {string} namespace @param {Base} [base] is missing for a new secret */
-  constructor(namespace, base, deletes = false) {
-    this.namespace = namespace;
-    this.base = base;
-    this.deletes = deletes;
-    /** It is empty while the key can be typed. */
-    this.fixedKey = base?.key ?? "";
-    this.keyInput = input({ class: "name", "aria-label": "New key", placeholder: "KEY, or paste .env lines" });
-    this.value = this.#inputFor(base ?? {});
-  }
+/** A change in a row or a dialog. It owns its inputs, so they keep their text while no page shows them. */
+export class TypedChange extends Change {
+  /** Returns the edit of labels and dates. @type {() => Promise<Edit>} */
+  readDetails = async () => ({});
 
-  /** Returns a new secret with its inputs filled in. @param {string} namespace @param {string} key @param {string} text */
-  static filled(namespace, key, text) {
-    const change = new Change(namespace);
-    change.keyInput.value = key;
-    change.value = change.#inputFor({ value: encodeValue(text) });
-    return change;
-  }
-
-  /** @param {Partial<Found>} secret */
-  #inputFor(secret) {
-    return valueInput(secret, this.fixedKey ? `Value of ${showName(this.fixedKey)}` : "New value");
-  }
-
-  get key() {
-    return this.fixedKey || spellKey(this.keyInput.value);
+  /** @param {Path} path @param {Base | undefined} original @param {string} label names the value's input */
+  constructor(path, original, label, json = false) {
+    super(path, original, {});
+    this.value = valueInput(original ?? { json }, label);
+    this.keyInput = input({ class: "name", value: asTyped(path.key) });
+    this.keyInput.onchange = () => this.splitKey().catch(() => {}); // A save shows the error.
   }
 
   get touched() {
-    return this.deletes || this.#rebased || this.keyInput.value !== "" || this.value.changed();
+    return this.value.changed() || (!this.original && this.keyInput.value !== "");
   }
 
-  get verb() {
-    if (this.deletes) return "delete";
-    return this.base ? "update" : "create";
+  /** Moves the value of a KEY=value out of the key, since a name is not secret. */
+  async splitKey(text = this.keyInput.value) {
+    if (!text.includes("=") || !this.namespace) return; // The namespace decides whether a node may see the value.
+    const typed = this.keyInput.value;
+    const variables = [...(await parseFile(this.namespace, text))];
+    if (this.keyInput.value !== typed) return;
+    if (variables.length !== 1) throw new Error("A key takes one KEY=value. Use Import .env for several.");
+    const [[key, value]] = variables;
+    if (value && this.value.changed())
+      throw new Error("The key has an = with a second value after it. If the = belongs to the name, write it as %3D.");
+    this.keyInput.value = key;
+    if (value) this.value.set(value);
   }
 
-  /** Throws if the input cannot be stored. @returns {Promise<Operation>} */
-  async operation() {
-    const { key, base, verb } = this;
-    if (!key) throw new Error("The key is empty.");
-    if (!may(verb, this.namespace, key)) throw new Error(`You may not ${verb} this key.`);
-    const operation = { op: verb, key, if_version: base?.version, seen: base };
-    if (this.deletes) return operation;
-    const { value, json } = await this.value.read();
-    if (!value) throw new Error("The value is empty.");
-    await checkValue(this.namespace, { ...operation, value });
-    return { ...operation, value, json: json || undefined, expires: base && ownExpiry(base) };
+  /** What was settled for one name does not hold for another. @param {Path} path */
+  moveTo({ namespace, key }) {
+    if (namespace !== this.namespace || key !== this.key) this.base = undefined;
+    this.namespace = namespace;
+    this.key = key;
   }
 
-  /** Finds out whether somebody else has written meanwhile, and takes over the dates and labels that have moved. */
-  async check() {
-    if (!this.key || !may("list", this.namespace, this.key)) return;
-    this.latest = await findName(this);
-    this.conflict = this.liveVersion !== (this.base?.version ?? 0);
-    // Only for a value that was read can new labels or dates be told from another secret.
-    if (this.base && hasChanged(this.base, this.latest))
-      this.conflict ||= !this.base.valid_from || (await isRecreated(this.base));
-    if (this.conflict || !this.base || !this.latest) return;
-    const { expires, due, labels, position } = this.latest;
-    this.base = { ...this.base, expires, due, labels, position };
-  }
-
-  /** It is 0 if no version was live at the last check. */
-  get liveVersion() {
-    return this.latest && !this.latest.deleted ? this.latest.version : 0;
-  }
-
-  /** Makes the change apply to the version of the last check. Fields that were not edited get that version's values. */
-  async rebase() {
-    /** @type {Base | undefined} */
-    let theirs = this.liveVersion ? this.latest : undefined;
-    if (theirs && !this.deletes && may("read", this.namespace, this.key)) theirs = await read(theirs, theirs.version);
-    if (theirs?.json) {
-      let { value } = await this.value.read();
-      if (this.base?.json) {
-        const [before, mine, other] = [this.base.value, value, theirs.value].map((v = "") => decodeValue(v) ?? "");
-        value = encodeValue(mergeFields(before, mine, other));
-      }
-      this.value = this.#inputFor({ value, json: true });
+  async readInputs() {
+    const { namespace, original } = this;
+    if (!original) {
+      await this.splitKey();
+      if (this.keyInput.value.includes("=")) throw new Error("The key has changed meanwhile. Save again.");
+      const path = readPath(showAlone(namespace), this.keyInput.value);
+      if (path.namespace !== namespace) throw new Error("This name is in another namespace. Use New secret for it.");
+      this.moveTo(path);
+      if (!this.key) throw new Error("The key is empty.");
     }
-    this.fixedKey = this.key;
-    this.base = theirs;
-    this.conflict = false;
-    this.#rebased = true;
+    const edit = await this.readDetails();
+    if (!original || this.value.changed()) {
+      const { value, json } = await this.value.read();
+      if (!value) throw new Error("The value is empty.");
+      await checkValue(namespace, { op: "put", key: this.key, value, seen: original });
+      edit.value = value;
+      edit.json = json || undefined;
+    } else if (edit.expires && original.value === undefined) {
+      throw new Error("You may not read this value, so a new expiry needs a new value.");
+    }
+    this.edit = edit;
   }
 }

@@ -1,30 +1,19 @@
 // The dialogs that create and edit a secret.
 
-/** @import {Found, Labels, Name, Operation, Path, Written} from "../lib/types.js" */
-import { hasStatus } from "../lib/api.js";
-import { div, fill, h } from "../lib/dom.js";
+/** @import {Found, Labels, Name, Path} from "../lib/types.js" */
+/** @import {Edit} from "./change.js" */
+import { div, h } from "../lib/dom.js";
 import { ownExpiry, rotationNote } from "../lib/effects.js";
-import {
-  closeDialog,
-  dialogActions,
-  field,
-  form,
-  input,
-  namespaceInput,
-  openDialog,
-  submit,
-  timeField,
-} from "../lib/forms.js";
+import { dialogActions, field, form, input, namespaceInput, openDialog, submit, timeField } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
-import { effectOf } from "../lib/layers.js";
-import { checkValue } from "../lib/parse.js";
 import { go, reload } from "../lib/routes.js";
-import { Conflict, hadFields, read, write } from "../lib/secrets.js";
+import { hadFields, read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
-import { dateTime, daysUntil, showName, showPath, spellKey, spellNamespace } from "../lib/text.js";
-import { button, muted, notice, toast } from "../lib/widgets.js";
-import { pairsInput, valueInput } from "./value-input.js";
-import { valueViewer } from "./value.js";
+import { dateTime, daysUntil, readPath, showPath } from "../lib/text.js";
+import { button, muted, notice } from "../lib/widgets.js";
+import { TypedChange, asTyped } from "./draft.js";
+import { review } from "./review.js";
+import { pairsInput } from "./value-input.js";
 
 /**
  * Returns the button that gives a secret in a table a new value, if the caller may.
@@ -54,161 +43,73 @@ export function overrideButton(namespace, key, done) {
  */
 export async function openCreator(namespace, key = "", done = (path) => go("secret", path), model = namespace) {
   const json = key !== "" && may("history", model, key) && (await hadFields({ namespace: model, key }));
+  const change = new TypedChange({ namespace, key }, undefined, "Value", json);
   const namespaceBox = namespaceInput(namespace);
-  const keyBox = input({
-    value: showName(key),
-    required: true,
-    placeholder: "DB_PASSWORD",
-    autofocus: namespace !== "",
-  });
-  const content = contentInputs({ json });
-  const warnings = div("stack");
-  let shown = "";
+  namespaceBox.value = asTyped(namespace);
+  namespaceBox.required = false; // Either input takes NS:KEY.
+  const keyBox = change.keyInput;
+  keyBox.placeholder = "DB_PASSWORD";
+  keyBox.autofocus = namespace !== "";
 
-  /** Shows what a new secret does to environments, and reports whether that is news. @param {Path} path */
-  async function warn({ namespace, key }) {
-    const effect = await effectOf(namespace, "put", key ? [key] : []);
-    const texts = [effect.override(key)?.note ?? "", effect.sharing].filter(Boolean);
-    const isNews = texts.some((text) => !shown.includes(text));
-    shown = texts.join(" ");
-    fill(warnings, shown && notice("warn", shown));
-    return isNews;
-  }
+  namespaceBox.oninput = () => change.moveTo(readPath(namespaceBox.value));
+  keyBox.oninput = () => keyBox.setCustomValidity("");
+  keyBox.onblur = () => keyBox.setCustomValidity("");
 
-  if (namespace) await warn({ namespace, key });
+  /** An input would join the lines of a paste. @param {ClipboardEvent} event */
+  keyBox.onpaste = (event) => {
+    const text = event.clipboardData?.getData("text") ?? "";
+    if (!text.includes("=") || !change.namespace) return;
+    event.preventDefault();
+    change.splitKey(text).catch((error) => {
+      keyBox.setCustomValidity(error.message);
+      keyBox.reportValidity();
+    });
+  };
+
   async function create() {
-    const path = { namespace: spellNamespace(namespaceBox.value), key: spellKey(keyBox.value) };
-    if (await warn(path)) return warnings.append(muted("Nothing is stored yet. Press Create again to go on."));
-    await store(path.namespace, { op: "create", key: path.key, ...(await content.read()) });
-    done(path);
+    if (namespaceBox.value.includes("="))
+      throw new Error("The namespace has an =, and a name is not secret. If the = belongs to it, write it as %3D.");
+    await change.splitKey();
+    const path = readPath(namespaceBox.value, keyBox.value);
+    if (!path.namespace || keyBox.value.includes("=")) throw new Error("Enter a namespace, such as shop/prod.");
+    namespaceBox.value = asTyped(path.namespace);
+    keyBox.value = asTyped(path.key);
+    change.moveTo(path);
+    await review([change], { confirmed: true, done: () => done(path) });
   }
   openDialog(
     "New secret",
     form(
       create,
       div("fields", field("Namespace", namespaceBox), field("Key", keyBox)),
-      content.element,
-      warnings,
+      contentInputs(change),
       dialogActions("Cancel", submit("Create")),
     ),
   );
 }
 
-/**
- * The write names the version that was edited. After a conflict the input stays, and the person can look at the other
- * version and replace exactly that one.
- * @param {Name} name @param {AbortSignal} signal @param {() => unknown} done
- */
+/** @param {Name} name @param {AbortSignal} signal @param {() => unknown} done */
 export async function openEditor(name, signal, done = reload) {
   const readable = may("read", name.namespace, name.key);
-  const [secret, { sharing }] = await Promise.all([
-    readable ? read(name) : name,
-    effectOf(name.namespace, "put", [], signal),
-  ]);
+  const secret = readable ? await read(name) : name;
   signal.throwIfAborted();
-  const content = contentInputs(secret);
-  const conflict = div("stack");
-  const saver = submit("Save");
-  /** What a save replaces. It is missing once the secret is deleted. @type {Name | undefined} */
-  let seen = secret;
-  let sawConflict = false;
-
-  async function save() {
-    try {
-      const entered = await content.read();
-      if (!sawConflict && isSameVersion(secret, entered)) {
-        const moved = entered.due !== secret.due;
-        await describe(secret, moved ? { ...entered.metadata, due: entered.due ?? null } : entered.metadata);
-        done();
-        return;
-      }
-      await store(name.namespace, {
-        op: seen?.version ? "update" : "create",
-        key: name.key,
-        if_version: seen?.version ?? 0,
-        seen,
-        ...entered,
-        ...removals(secret, entered),
-      });
-      done();
-    } catch (error) {
-      if (!(error instanceof Conflict) || !readable) throw error;
-      seen = await liveVersion(name);
-      const expected = seen?.version ?? 0;
-      sawConflict = true;
-      const now = expected ? ` It is now at version ${expected}:` : " It is now deleted.";
-      fill(conflict, notice("warn", error.message, now), expected > 0 && valueViewer(name, expected, signal).element);
-      fill(saver, expected ? `Replace version ${expected}` : "Create it again");
-      conflict.tabIndex = -1;
-      conflict.focus(); // A second Enter must not overwrite the other version.
-    }
-  }
-  const unseen = !readable && notice("warn", "You may not read this value. Saving replaces it, with all its fields.");
-  const warnings = [rotationNote(secret), sharing].map((text) => text && notice("warn", text));
+  const change = new TypedChange(name, secret, "Value");
+  const unseen = !readable && "You may not read this value. A new one replaces it, with all its fields.";
   openDialog(
     `Edit ${showPath(name)}`,
-    form(save, unseen, warnings, content.element, conflict, dialogActions("Cancel", saver)),
+    form(
+      () => review([change], { confirmed: true, done, signal }),
+      [unseen, rotationNote(secret)].map((text) => text && notice("warn", text)),
+      contentInputs(change),
+      dialogActions("Cancel", submit("Save")),
+    ),
   );
 }
 
-/** Compares all that takes a new version to change. @param {Partial<Found>} a @param {Partial<Found>} b */
-function isSameVersion(a, b) {
-  return a.value === b.value && Boolean(a.json) === Boolean(b.json) && ownExpiry(a) === b.expires;
-}
-
-/**
- * Returns the options that remove what the person has cleared, since a write of the same value keeps all that it does not name.
- * @param {Partial<Found>} secret @param {Partial<Found>} entered
- */
-function removals(secret, entered) {
-  if (secret.value !== entered.value) return {};
-  if ((secret.json && !entered.json) || (secret.due && !entered.due)) return { force: true };
-  return ownExpiry(secret) && !entered.expires ? { no_expiry: true } : {};
-}
-
-/**
- * Changes only labels and the due date. A needless version would wake watchers, and under a limit destroy the oldest one.
- * @param {Name} seen @param {Operation["metadata"]} metadata
- */
-async function describe(seen, metadata) {
-  const { namespace, key, version } = seen;
-  if (metadata) await write(namespace, [{ op: "set_metadata", key, if_version: version, metadata, seen }]);
-  toast(metadata ? `Saved the ${metadata.labels ? "labels" : "due date"}.` : "Nothing was changed.");
-  closeDialog();
-}
-
-/** Returns nothing if no version is live. @param {Path} path */
-async function liveVersion(path) {
-  try {
-    return await read(path);
-  } catch (error) {
-    if (hasStatus(error, 404, 410)) return undefined;
-    throw error;
-  }
-}
-
-/** Writes a value, and closes the dialog. @param {string} namespace @param {Operation} operation */
-export async function store(namespace, operation) {
-  await checkValue(namespace, operation);
-  const [written] = await write(namespace, [operation]);
-  const { version, unchanged } = written;
-  toast(unchanged ? `Saved. The value is still version ${version}.` : `Stored version ${version}.${dates(written)}`);
-  closeDialog();
-}
-
-/** Says what has become of the expiry and the due date. @param {Written} written */
-function dates({ expires, due, replaced = {} }) {
-  const kept = expires === replaced.expires ? " still" : "";
-  return [
-    expires ? ` It${kept} expires on ${dateTime(expires)}.` : replaced.expires && " It no longer expires.",
-    replaced.due && !due ? " It has no due date now." : "",
-    replaced.moved && " The secret that had this name was moved, and keeps its value.",
-  ].join("");
-}
-
-/** @param {Partial<Found>} secret */
-function contentInputs(secret) {
-  const value = valueInput(secret);
+/** Returns the inputs of a value with those of its labels and dates, which the change then reads. @param {TypedChange} change */
+function contentInputs(change) {
+  /** @type {Partial<Found>} */
+  const secret = change.original ?? {};
   const { note = "", ...others } = secret.labels ?? {};
   const noteBox = input({ value: note, placeholder: "What it is for, or where to get a new one" });
   const labels = pairsInput(
@@ -218,21 +119,7 @@ function contentInputs(secret) {
   const expires = timeField("Expires (optional)", "future", ownExpiry(secret));
   const due = timeField("Due (optional)", "future", secret.due);
 
-  /** A due date that was not touched belongs to the old value. @param {boolean} sameValue */
-  async function readDue(sameValue) {
-    const time = (await due.read()) || undefined;
-    return time === secret.due && !sameValue ? undefined : time;
-  }
-
-  async function readExpiry() {
-    const time = (await expires.read()) || undefined;
-    if (time && daysUntil(time) <= 0) throw new Error("The expiry is in the past.");
-    return time;
-  }
-
-  async function read() {
-    const entered = await value.read();
-    if (!entered.value && secret.value !== "") throw new Error("The value is empty.");
+  function readLabels() {
     const pairs = labels.read();
     if (pairs.some((pair) => !pair.text)) throw new Error("Each label needs a value.");
     if (noteBox.value) {
@@ -240,30 +127,34 @@ function contentInputs(secret) {
         throw new Error('The note is stored as the label "note". Give the other label another name.');
       pairs.push({ name: "note", text: noteBox.value });
     }
-    const metadata = labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
-    const dated = { expires: await readExpiry(), due: await readDue(entered.value === secret.value) };
-    return { value: entered.value, json: entered.json || undefined, ...dated, metadata };
+    return labelChange(secret.labels ?? {}, Object.fromEntries(pairs.map((pair) => [pair.name, pair.text])));
   }
-  return {
-    element: [
-      div("pairs", div("heading", h("h3", {}, "Value"), value.tabs), value.element),
-      field("Note (not secret)", noteBox),
-      div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
-      muted(
-        "If a scan finds this secret, replace it. ",
-        'If the value is not confidential, copy it into a label "not-secret". Scans and masking then skip it, but everybody who can list the secret sees it.',
-      ),
-      div("fields", expires.element, due.element),
-      muted(
-        expiryHint(secret),
-        secret.due
-          ? "A new value drops this due date, unless you enter another."
-          : "A due date is only a reminder: the secret stays readable.",
-      ),
-    ],
-    read,
+
+  change.readDetails = async () => {
+    const edit = {
+      labels: readLabels(),
+      expires: dateChange(ownExpiry(secret), await expires.read()),
+      due: dateChange(secret.due, await due.read()),
+    };
+    if (edit.expires && daysUntil(edit.expires) <= 0) throw new Error("The expiry is in the past.");
+    return edit;
   };
+  return [
+    div("pairs", div("heading", h("h3", {}, "Value"), change.value.tabs), change.value.element),
+    field("Note (not secret)", noteBox),
+    div("pairs", h("h3", {}, "Labels (not secret)"), labels.element),
+    div("fields", expires.element, due.element),
+    muted(
+      expiryHint(secret),
+      secret.due
+        ? "A new value drops this due date, unless you enter another."
+        : "A due date is only a reminder: the secret stays readable.",
+    ),
+  ];
 }
+
+/** @param {string | undefined} before @param {string} after @returns {Edit["due"]} */
+const dateChange = (before = "", after) => (after === before ? undefined : after || null);
 
 /** @param {Partial<Found>} secret */
 function expiryHint(secret) {
@@ -281,5 +172,5 @@ function labelChange(before, after) {
     .filter((name) => !Object.hasOwn(after, name))
     .map((name) => [name, ""]);
   const changes = [...removed, ...Object.entries(after).filter(([name, value]) => before[name] !== value)];
-  return changes.length > 0 ? { labels: Object.fromEntries(changes) } : undefined;
+  return changes.length > 0 ? Object.fromEntries(changes) : undefined;
 }

@@ -1,126 +1,103 @@
-// Stores a pasted .env file in one transaction, after a preview.
+// Turns a pasted file into changes for the review.
 
-/** @import {Name, Operation, Visit} from "../lib/types.js" */
-/** @import {Tone} from "../lib/widgets.js" */
-/** @typedef {{key: string, effect: string, tone: Tone, note?: string, operation?: Operation}} Step */
-import { div, fill, h } from "../lib/dom.js";
-import { rotationNote } from "../lib/effects.js";
-import { splitFields } from "../lib/fields.js";
-import { field, form, namespaceChoices, namespaceInput, submit, textarea } from "../lib/forms.js";
+/** @import {Visit} from "../lib/types.js" */
+import { div, h } from "../lib/dom.js";
+import { field, form, namespaceChoices, namespaceInput, select, submit, textarea } from "../lib/forms.js";
 import { effectOf } from "../lib/layers.js";
-import { parseDotenv } from "../lib/parse.js";
-import { go } from "../lib/routes.js";
-import { Conflict, liveSecrets, readListed, write } from "../lib/secrets.js";
-import { may } from "../lib/session.js";
-import { encodeValue, plural, spellNamespace } from "../lib/text.js";
-import { badge, card, emptyState, heading, muted, notice, table, toast } from "../lib/widgets.js";
+import { parseFile } from "../lib/parse.js";
+import { go, reload } from "../lib/routes.js";
+import { liveSecrets, readListed } from "../lib/secrets.js";
+import { may, refreshRights } from "../lib/session.js";
+import { encodeValue, readPath, someOf } from "../lib/text.js";
+import { button, card, heading, muted } from "../lib/widgets.js";
+import { Change } from "./change.js";
+import { FORMATS } from "./download.js";
+import { imports } from "./draft.js";
+import { review } from "./review.js";
 
 /** @param {Visit} visit */
-export function importPage({ query, signal }) {
-  const target = namespaceInput(query.namespace);
-  const file = textarea({
-    rows: 12,
-    required: true,
-    class: "secret",
-    placeholder: "DB_PASSWORD='correct horse'\nAPI_KEY=…",
-  });
-  const result = div("stack");
-  let edits = 0;
-
-  function discardPreview() {
-    edits++;
-    fill(result, emptyState("Nothing is stored yet", "Paste a file, and preview what it would change."));
-  }
+export function importPage({ query: { namespace: here = "" }, signal }) {
+  const kept = imports.get(here);
+  const inputs = kept?.file.value ? kept : newInputs(here);
+  const { target, format, file } = inputs;
+  imports.set(here, inputs);
 
   async function preview() {
-    const editsBefore = edits;
-    const namespace = spellNamespace(target.value);
-    // The list comes first, since it fails if the namespace has been protected since the sign-in.
-    const live = await liveSecrets(namespace, signal);
-    const values = await parseDotenv(namespace, file.value, signal);
-    const effect = await effectOf(
-      namespace,
-      "put",
-      [...values.keys()].filter((key) => !live.has(key)),
-      signal,
-    );
-    const steps = await plan(namespace, values, live, effect, signal);
-    if (edits === editsBefore)
-      fill(result, effect.sharing && notice("warn", effect.sharing), confirmation(namespace, steps));
+    const { namespace } = readPath(target.value);
+    await refreshRights(); // The text must reach no node if the namespace has been protected meanwhile.
+    const values = await parseFile(namespace, file.value, signal, FORMATS[format.selectedIndex].dialect);
+    const empty = [...values.keys()].filter((key) => !values.get(key));
+    for (const key of empty) values.delete(key);
+    if (values.size === 0) throw new Error("The file has no variable with a value.");
+    function done() {
+      imports.delete(here);
+      go("secrets", { namespace });
+    }
+    const remark = empty.length > 0 && muted(`Empty variables are left out: ${someOf(empty, 20)}.`);
+    await review(await changesFor(namespace, values, signal), { done, remark, signal });
   }
 
+  function discard() {
+    if (file.value && !confirm("Discard what you have entered?")) return;
+    imports.delete(here);
+    reload();
+  }
+
+  const content = field("Content", file);
+  content.append(withLineNumbers(file));
   const source = form(
     preview,
-    field("Namespace", target),
-    field("Content", file),
-    div("actions", submit("Preview", "")),
+    div("fields", field("Namespace", target), field("Format", format)),
+    content,
+    muted("Programs read quotes differently. If the file was written or downloaded for one, choose it as the format."),
+    div("actions", submit("Preview"), button("Discard", discard)),
   );
-  source.oninput = discardPreview;
-  discardPreview();
   return [
-    heading("Import a .env file", "Each variable becomes a secret. All of them are stored, or none."),
-    div("columns", card("File", source, namespaceChoices(signal)), card("Changes", result)),
+    heading("Import a .env file", "Each variable becomes a secret. Nothing is stored before you have seen a preview."),
+    card("File", source, namespaceChoices(signal)),
   ];
 }
 
-/**
- * @param {string} namespace @param {Map<string, string>} values @param {Map<string, Name>} live
- * @param {Awaited<ReturnType<typeof effectOf>>} effect @param {AbortSignal} signal @returns {Promise<Step[]>}
- */
-async function plan(namespace, values, live, effect, signal) {
-  if (values.size === 0) throw new Error("The file has no variables.");
-  const comparable = [...values].flatMap(([key, text]) => {
-    const layer = live.has(key) ? namespace : effect.override(key)?.layer;
-    return text && layer && may("read", layer, key) ? [{ namespace: layer, key }] : [];
-  });
-  const found = new Map((await readListed(comparable, signal)).map((secret) => [secret.key, secret]));
-
-  return [...values].map(([key, text]) => {
-    const value = encodeValue(text);
-    const current = found.get(key) ?? live.get(key);
-    if (!text) return { key, effect: "left out", tone: "plain", note: "It is empty." };
-    if (found.get(key)?.value === value) return { key, effect: "same", tone: "plain" };
-    const override = effect.override(key);
-    const creation = { op: "create", key, value };
-    if (override) return { key, effect: "override", tone: "warn", note: override.note, operation: creation };
-    if (!current) return { key, effect: "new", tone: "good", operation: creation };
-    const hadFields = found.get(key)?.json;
-    const json = hadFields && splitFields(text) !== null;
-    const ownExpiry = current.expires && !found.get(key)?.ttl_seconds; // A limit gives the new value its time again.
-    const lost = [ownExpiry && "its expiry", current.due && "its due date", hadFields && !json && "its fields"].filter(
-      Boolean,
-    );
-    return {
-      key,
-      effect: found.has(key) ? "changed" : "overwritten",
-      tone: "warn",
-      note: `Replaces version ${current.version}${lost.length > 0 ? `, and drops ${lost.join(" and ")}` : ""}. ${rotationNote(live.get(key) ?? {})}`,
-      operation: { op: "update", key, value, json, if_version: current.version, seen: current },
-    };
-  });
+/** @param {string} namespace */
+function newInputs(namespace) {
+  const placeholder = "DB_PASSWORD='correct horse'\nAPI_KEY=…";
+  const titles = FORMATS.map(({ title }) => title);
+  return {
+    target: namespaceInput(namespace),
+    format: select(titles, {}),
+    file: textarea({ rows: 14, wrap: "off", required: true, class: "secret", placeholder }),
+  };
 }
 
-/** @param {string} namespace @param {Step[]} steps */
-function confirmation(namespace, steps) {
-  const operations = steps.flatMap((step) => step.operation ?? []);
-  const changes = plural(operations.length, "change");
-  async function store() {
-    try {
-      await write(namespace, operations);
-    } catch (error) {
-      throw error instanceof Conflict ? new Error(`${error.message} Preview again.`) : error;
-    }
-    toast(`Stored ${changes}.`);
-    go("secrets", { namespace });
+/** @param {HTMLTextAreaElement} file */
+function withLineNumbers(file) {
+  const numbers = h("pre", { "aria-hidden": "true" });
+  function update() {
+    numbers.textContent = Array.from(file.value.split("\n"), (_, i) => i + 1).join("\n");
   }
-  return form(
-    store,
-    table(
-      ["Key", "Effect"],
-      steps,
-      (step) => [h("code", {}, step.key), div("chips", badge(step.effect, step.tone), muted(step.note))],
-      Infinity,
-    ),
-    div("actions end", operations.length > 0 ? submit(`Store ${changes}`) : muted("There is nothing to store.")),
-  );
+  file.oninput = update;
+  file.onscroll = () => (numbers.style.translate = `0 ${-file.scrollTop}px`);
+  update();
+  return div("numbered", numbers, file);
+}
+
+/**
+ * A variable whose value the namespace has or inherits already gets an empty edit. Like dsvctl secret import, a new value
+ * does not keep the expiry of the old one.
+ * @param {string} namespace @param {Map<string, string>} values @param {AbortSignal} signal
+ */
+async function changesFor(namespace, values, signal) {
+  const live = may("list", namespace) ? await liveSecrets(namespace, signal) : new Map();
+  const absent = [...values.keys()].filter((key) => !live.has(key));
+  const effect = await effectOf(namespace, "put", absent, signal);
+  const comparable = [...values.keys()].flatMap((key) => {
+    const layer = live.has(key) ? namespace : effect.override(key)?.layer;
+    return layer && may("read", layer, key) ? [{ namespace: layer, key }] : [];
+  });
+  const found = new Map((await readListed(comparable, signal)).map((secret) => [secret.key, secret]));
+  return [...values].map(([key, text]) => {
+    const value = encodeValue(text);
+    const original = live.has(key) ? { ...live.get(key), ...found.get(key) } : undefined;
+    return new Change({ namespace, key }, original, found.get(key)?.value === value ? {} : { value, expires: null });
+  });
 }

@@ -4,17 +4,18 @@
 /** @import {Name} from "../lib/types.js" */
 import { div, fill, h, refill } from "../lib/dom.js";
 import { input } from "../lib/forms.js";
-import { parseDotenv, selectByLabels } from "../lib/parse.js";
+import { parseFile, selectByLabels } from "../lib/parse.js";
 import { mentions } from "../lib/search.js";
-import { readListed } from "../lib/secrets.js";
+import { MAX_BATCH, readListed } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { plural, showName } from "../lib/text.js";
 import { ROWS_AT_ONCE, button, failure, messageOf, table, toast, whileBusy } from "../lib/widgets.js";
+import { Change } from "./change.js";
 import { chooseTarget } from "./copy.js";
 import { openDownload } from "./download.js";
-import { Change, draftDeletions, draftOf, unsaved } from "./draft.js";
+import { TypedChange, draftDeletions, draftOf, unsaved } from "./draft.js";
 import { review } from "./review.js";
-import { COLUMNS, newRowCells, secretRow } from "./secret-row.js";
+import { COLUMNS, newRow, newRowCells, secretRow } from "./secret-row.js";
 import { rowSelection } from "./selection.js";
 import { undeletable, undelete } from "./undelete.js";
 
@@ -63,7 +64,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
   });
   const deleted = input({ type: "checkbox", onchange: show });
   const total = h("span", { class: "muted", role: "status" }, "Loading…");
-  const bar = saveBar(namespace, { saved: refresh, refused, discarded: show }, signal);
+  const bar = saveBar(namespace, { saved: refresh, discarded: show }, signal);
   const body = h("div", { class: "stack secrets", tabindex: -1, oninput: bar.update });
   body.onkeydown = bar.onKey;
   body.onpaste = paste;
@@ -74,7 +75,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
     {
       text: "Undelete",
       applies: (name) => name.namespace === namespace && undeletable(name),
-      run: (chosen) => undelete(chosen, refresh).then(selection.clear),
+      run: (chosen) => undelete(chosen, () => refresh().then(selection.clear)),
     },
     {
       text: "Delete",
@@ -96,7 +97,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
 
   /** @param {Name | Change} item */
   function cells(item) {
-    if (item instanceof Change) return newRowCells(item, show, signal);
+    if (item instanceof Change) return newRowCells(item, show);
     const row = rows.get(item) ?? secretRow(item, { namespace, signal, onChange: bar.update, refresh });
     rows.set(item, row);
     const [about, ...others] = row.cells();
@@ -135,7 +136,7 @@ export function secretList(namespace, source, ifEmpty, signal) {
   }
 
   function add() {
-    const change = new Change(namespace);
+    const change = newRow(namespace);
     draftOf(namespace).add(change);
     show();
     change.keyInput.focus();
@@ -144,13 +145,19 @@ export function secretList(namespace, source, ifEmpty, signal) {
   /** Lines of KEY=value that are pasted as a key become rows, so no value ends up in a name. @param {ClipboardEvent} event */
   async function paste(event) {
     const draft = draftOf(namespace);
-    const target = [...draft].find((change) => change.keyInput === event.target);
+    const target = [...draft].find((change) => change instanceof TypedChange && change.keyInput === event.target);
     const text = event.clipboardData?.getData("text") ?? "";
     if (!target || !text.includes("=")) return;
     event.preventDefault();
     try {
-      const values = await parseDotenv(namespace, text, signal);
-      for (const [key, value] of values) draft.add(Change.filled(namespace, key, value));
+      const values = await parseFile(namespace, text, signal);
+      if (values.size > MAX_BATCH) throw new Error(`A paste takes up to ${MAX_BATCH} lines. Use Import .env.`);
+      for (const [key, value] of values) {
+        const change = newRow(namespace);
+        change.keyInput.value = key;
+        change.value.set(value);
+        draft.add(change);
+      }
       if (!target.touched) draft.delete(target);
       show();
     } catch (error) {
@@ -189,12 +196,6 @@ export function secretList(namespace, source, ifEmpty, signal) {
 
   function hideAll() {
     for (const row of rows.values()) row.viewer?.hide();
-  }
-
-  async function refused() {
-    await refresh();
-    toast("Nothing was saved. See the marked rows.", "warn");
-    body.querySelector(".obstacle:not(:empty)")?.scrollIntoView({ block: "center" });
   }
 
   /** Keeps the old rows until all new ones are there, so the page does not jump. */
@@ -236,15 +237,16 @@ export function secretList(namespace, source, ifEmpty, signal) {
 function withChanges(shown, all, draft) {
   const inSight = new Set(shown.slice(0, ROWS_AT_ONCE).map((name) => name.key));
   const first = [...draft]
-    .filter((change) => !inSight.has(change.fixedKey))
-    .map((change) => all.find((name) => name.key === change.fixedKey) ?? change);
+    .filter((change) => !inSight.has(change.original?.key ?? ""))
+    .map((change) => all.find((name) => name.key === change.original?.key) ?? change);
   return { items: [...new Set([...first, ...shown])], pinned: first.length };
 }
 
-/** @param {string} namespace @param {Record<"saved" | "refused" | "discarded", () => void>} on @param {AbortSignal} signal */
+/** @param {string} namespace @param {Record<"saved" | "discarded", () => void>} on @param {AbortSignal} signal */
 function saveBar(namespace, on, signal) {
   const count = h("strong", { role: "status" });
-  const reviewer = button("Review and save", () => review(namespace, on, signal), "primary");
+  const save = () => review(unsaved(namespace), { done: on.saved, shrunk: on.saved, signal });
+  const reviewer = button("Review and save", save, "primary");
   const element = div("bar heading", count, div("actions", button("Discard", discard), reviewer));
 
   function discard() {

@@ -7,19 +7,9 @@ import { iconButton } from "../lib/icons.js";
 import { read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { showName, showPath } from "../lib/text.js";
-import {
-  authorOf,
-  badge,
-  button,
-  deadlines,
-  failure,
-  labelBadges,
-  muted,
-  notice,
-  secretLink,
-  when,
-} from "../lib/widgets.js";
-import { Change, draftOf } from "./draft.js";
+import { authorOf, badge, button, deadlines, labelBadges, muted, notice, secretLink, when } from "../lib/widgets.js";
+import { Change } from "./change.js";
+import { TypedChange, draftOf } from "./draft.js";
 import { editButton, overrideButton } from "./editor.js";
 import { undeletable, undelete } from "./undelete.js";
 import { inlineViewer } from "./value.js";
@@ -38,14 +28,14 @@ export function secretRow(name, list) {
   const viewer = !name.deleted && may("read", namespace, key) ? inlineViewer(name, title, list.signal) : undefined;
   const value = div("pairs");
   const tools = div("tools");
-  const findChange = () => [...draftOf(list.namespace)].find((change) => change.fixedKey === key);
+  const findChange = () => [...draftOf(list.namespace)].find((change) => change.original?.key === key);
   const isInherited = list.namespace !== "" && list.namespace !== namespace;
   const editsInPlace = list.namespace && !name.deleted && !isInherited;
   const editor = chooseEditor();
   const remover =
     editsInPlace &&
     may("delete", namespace, key) &&
-    iconButton("Delete", title, () => begin(new Change(namespace, name, true)));
+    iconButton("Delete", title, () => begin(new Change(name, name, { op: "delete" })));
   const own = isInherited ? name.former : name;
   const restorer = own && undeletable(own) && button("Undelete", () => undelete([own], list.refresh), "small");
   if (restorer) restorer.ariaLabel = `Undelete ${title}`;
@@ -57,7 +47,7 @@ export function secretRow(name, list) {
   }
 
   async function edit() {
-    begin(new Change(namespace, viewer ? await read(name) : name));
+    begin(new TypedChange(name, viewer ? await read(name) : name, `Value of ${showName(key)}`));
   }
 
   /** @param {Change} change */
@@ -81,7 +71,7 @@ export function secretRow(name, list) {
   function render() {
     const change = findChange();
     if (change) {
-      fill(value, changeView(change, update, list.signal));
+      fill(value, changeView(change));
       fill(tools, undoButton(change, title, update));
     } else {
       fill(
@@ -126,12 +116,20 @@ function absence({ deleted, expires, fault, last_change: last }) {
   return badge(expires || fault ? "reads fail" : "deleted", "bad");
 }
 
-/** Returns the cells of a change whose key is not in the list. @param {Change} change @param {() => void} update @param {AbortSignal} signal */
-export function newRowCells(change, update, signal) {
-  const title = showName(change.fixedKey);
+/** Returns the change for a row whose key is still to be typed. @param {string} namespace */
+export function newRow(namespace) {
+  const change = new TypedChange({ namespace, key: "" }, undefined, "New value");
+  change.keyInput.ariaLabel = "New key";
+  change.keyInput.placeholder = "KEY, or paste .env lines";
+  return change;
+}
+
+/** Returns the cells of a change whose key is not in the list. @param {Change} change @param {() => void} update */
+export function newRowCells(change, update) {
+  const title = showName(change.original?.key ?? "");
   return [
-    title ? div("about name", title) : change.keyInput,
-    changeView(change, update, signal),
+    change instanceof TypedChange && !title ? change.keyInput : div("about name", title),
+    changeView(change),
     !change.base && badge("new", "good"),
     div("tools", undoButton(change, title || "the new row", update)),
   ];
@@ -145,61 +143,19 @@ function undoButton(change, title, update) {
   });
 }
 
-/** @param {Change} change @param {() => void} update @param {AbortSignal} signal */
-function changeView(change, update, signal) {
+/** @param {Change} change */
+function changeView(change) {
+  if (!(change instanceof TypedChange))
+    return div("pairs change delete touched", div("chips", badge("will be deleted", "bad")));
   const rotation = rotationNote(change.base ?? {});
-  const error = div("pairs obstacle", change.error !== "" && failure(change.error));
-  const conflict = div("pairs obstacle", change.conflict && conflictView(change, update, signal));
   const element = div(
-    `pairs change ${change.verb}`,
-    change.deletes ? div("chips", badge("will be deleted", "bad")) : change.value.element,
+    `pairs change ${change.base ? "update" : "create"}`,
+    change.value.element,
     rotation && notice("warn", rotation),
-    error,
-    conflict,
   );
   const mark = () => element.classList.toggle("touched", change.touched);
+  element.oninput = mark;
+  change.keyInput.oninput = mark;
   mark();
-  function onInput() {
-    mark();
-    change.error = "";
-    fill(error);
-  }
-  element.oninput = onInput;
-  change.keyInput.oninput = () => {
-    onInput();
-    change.conflict = false;
-    fill(conflict);
-  };
   return element;
-}
-
-/** @param {Change} change @param {() => void} update @param {AbortSignal} signal */
-function conflictView(change, update, signal) {
-  const { namespace, key, liveVersion: version } = change;
-  async function keepMine() {
-    await change.rebase();
-    const onlyOpened = [...draftOf(namespace)].find((other) => other.fixedKey === key && !other.touched);
-    if (onlyOpened) draftOf(namespace).delete(onlyOpened);
-    update();
-  }
-  function keepTheirs() {
-    draftOf(namespace).delete(change);
-    update();
-  }
-  const readable = version > 0 && may("read", namespace, key);
-  const theirs = readable && inlineViewer({ namespace, key }, `the stored ${showName(key)}`, signal);
-  const hasEffect = version > 0 || !change.deletes;
-  return [
-    notice("warn", conflictText(change)),
-    theirs && div("theirs", muted("Stored"), theirs.display, div("tools", theirs.buttons)),
-    div("actions", hasEffect && button("Keep my change", keepMine), button("Drop my change", keepTheirs)),
-  ];
-}
-
-/** @param {Change} change */
-function conflictText({ base, liveVersion }) {
-  if (!liveVersion) return "This secret was deleted or moved, or has expired.";
-  if (!base) return `This key exists already, at version ${liveVersion}.`;
-  const merge = base.json ? " If it has fields, your change replaces only those that you have edited." : "";
-  return `Somebody has stored version ${liveVersion} meanwhile.${merge}`;
 }

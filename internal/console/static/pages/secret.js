@@ -6,13 +6,13 @@
 /** @import {Tone} from "../lib/widgets.js" */
 import { hasStatus, request } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
-import { isRotated } from "../lib/effects.js";
-import { dialogActions, field, form, input, openDialog, submit } from "../lib/forms.js";
+import { isRotated, ownExpiry } from "../lib/effects.js";
+import { dialogActions, field, input, openDialog } from "../lib/forms.js";
 import { effectOf } from "../lib/layers.js";
 import { reload } from "../lib/routes.js";
-import { activity, findName, read, secretURL, write } from "../lib/secrets.js";
+import { activity, findName, read, secretURL } from "../lib/secrets.js";
 import { isProtected, may } from "../lib/session.js";
-import { dateTime, daysUntil, number, shellWord, showName, spellKey } from "../lib/text.js";
+import { daysUntil, number, readPath, shellWord, showAlone, showName } from "../lib/text.js";
 import {
   button,
   card,
@@ -28,14 +28,15 @@ import {
   needs,
   notice,
   table,
-  toast,
   when,
 } from "../lib/widgets.js";
 import { callerOf, coverageNotice } from "./audit.js";
 import { readersBehind } from "./behind.js";
-import { openCreator, openEditor, store } from "./editor.js";
+import { Change } from "./change.js";
+import { openCreator, openEditor } from "./editor.js";
 import { protectedNotice } from "./protected.js";
 import { machine } from "./quorum.js";
+import { review } from "./review.js";
 import { rightsCards } from "./rights.js";
 import { timeline } from "./timeline.js";
 import { undelete } from "./undelete.js";
@@ -167,7 +168,8 @@ function showRename({ namespace, key }) {
   const box = input({ placeholder: "NEW_KEY", oninput: show });
   const line = div("stack");
   function show() {
-    const paths = [key, spellKey(box.value) || box.placeholder].map((name) => shellWord(`${namespace}:${name}`));
+    const to = readPath(showAlone(namespace), box.value || box.placeholder);
+    const paths = [{ namespace, key }, to].map((path) => shellWord(`${path.namespace}:${path.key}`));
     fill(line, command(`dsvctl secret move ${namespace.startsWith("-") ? "-- " : ""}${paths.join(" ")}`));
   }
   show();
@@ -181,37 +183,25 @@ function showRename({ namespace, key }) {
 }
 
 /** @param {Name} name */
-async function confirmDelete(name) {
-  const { namespace, key, version } = name;
-  const { uncovering, sharing } = await effectOf(namespace, "delete", [key]);
-  async function remove() {
-    await write(namespace, [{ op: "delete", key, if_version: version || undefined, seen: name }]);
-    toast("Deleted.");
-    reload();
-  }
-  openDialog(
-    `Delete ${showName(key)}?`,
-    form(
-      remove,
-      h("p", {}, uncovering(key) || "Programs that ask for it will get an error.", " It can be undeleted."),
-      sharing && notice("warn", sharing),
-      h("p", {}, "Its versions stay readable by number or time. To hide a value, use Delete version under Versions."),
-      dialogActions("Cancel", submit("Delete", "danger")),
-    ),
-  );
+function confirmDelete(name) {
+  const remark = muted("To hide a value, use Delete version under Versions.");
+  const words = { title: `Delete ${showName(name.key)}?`, action: "Delete", success: () => "Deleted.", remark };
+  return review([new Change(name, name, { op: "delete" })], { ...words, done: reload });
 }
 
 /** @param {Name} name @param {Version} version @param {AbortSignal} signal */
-function versionActions(name, { version, state, expires, deleted_at: deleted }, signal) {
-  async function undeleteVersion() {
-    await write(name.namespace, [{ op: "undelete_versions", key: name.key, versions: [version], seen: name }]);
-    toast(`Undeleted version ${version}.`);
-    reload();
+function versionActions(name, { version, state, deleted_at: deleted }, signal) {
+  function undeleteVersion() {
+    const change = new Change(name, name, { op: "undelete_versions", versions: [version] });
+    return review([change], { confirmed: true, success: () => `Undeleted version ${version}.`, done: reload, signal });
+  }
+  function deleteVersion() {
+    const change = new Change(name, name, { op: "delete_versions", versions: [version] });
+    const words = { title: `Delete version ${version}?`, action: "Delete version" };
+    return review([change], { ...words, success: () => `Deleted version ${version}.`, done: reload, signal });
   }
   if (deleted) return may("undelete", name.namespace, name.key) && button("Undelete version", undeleteVersion, "small");
-  const remover =
-    may("delete", name.namespace, name.key) &&
-    button("Delete version", () => confirmDeleteVersion(name, version, state === "current"), "small");
+  const remover = may("delete", name.namespace, name.key) && button("Delete version", deleteVersion, "small");
   if (!may("read", name.namespace, name.key)) return remover;
   async function view() {
     const viewer = valueViewer(name, version, signal);
@@ -221,35 +211,10 @@ function versionActions(name, { version, state, expires, deleted_at: deleted }, 
   }
   const restorable = state !== "current" && may(name.deleted ? "create" : "update", name.namespace, name.key);
   return [
-    restorable && button("Roll back", () => confirmRollback(name, version, expires), "small"),
+    restorable && button("Roll back", () => confirmRollback(name, version, signal), "small"),
     button("View", view, "small"),
     remover,
   ];
-}
-
-/** @param {Name} name @param {number} version @param {boolean} current */
-async function confirmDeleteVersion(name, version, current) {
-  const uncovering = current && (await effectOf(name.namespace, "delete", [name.key])).uncovering(name.key);
-  async function remove() {
-    await write(name.namespace, [{ op: "delete_versions", key: name.key, versions: [version], seen: name }]);
-    toast(`Deleted version ${version}.`);
-    reload();
-  }
-  openDialog(
-    `Delete version ${version}?`,
-    form(
-      remove,
-      h("p", {}, "Nobody can read its value then, not even by number or time, until it is undeleted."),
-      current &&
-        notice(
-          "warn",
-          uncovering
-            ? `This is the current version. ${uncovering}`
-            : "This is the current version, so programs that ask for the secret will get an error.",
-        ),
-      dialogActions("Cancel", submit("Delete version", "danger")),
-    ),
-  );
 }
 
 /** @param {Path} path @param {number} version */
@@ -263,36 +228,20 @@ function refuseRollback({ namespace, key }, version) {
   );
 }
 
-/** @param {Name} name @param {number} version @param {string} [itsExpiry] */
-function confirmRollback(name, version, itsExpiry) {
+/** @param {Name} name @param {number} version @param {AbortSignal} signal */
+async function confirmRollback(name, version, signal) {
   if (isRotated(name)) return refuseRollback(name, version);
-  const expires = itsExpiry && daysUntil(itsExpiry) > 0 ? itsExpiry : undefined;
-  const outcome = expires
-    ? `expires on ${dateTime(expires)} too. If a limit has set that date, its time starts again`
-    : "has no expiry, unless a limit sets one";
-  async function rollBack() {
-    const { value, json, due, ttl_seconds: limit } = await read(name, version);
-    const condition = name.deleted ? { op: "create" } : { op: "update", if_version: name.version };
-    await store(name.namespace, {
-      ...condition,
-      seen: name,
-      key: name.key,
-      value,
-      json,
-      due,
-      expires: limit ? undefined : expires,
-      force: true, // Otherwise the same value would keep the dates of the current version.
-    });
-    reload();
-  }
-  openDialog(
-    `Roll back to version ${version}?`,
-    form(
-      rollBack,
-      h("p", {}, `Its value becomes a new version, which ${outcome}.`),
-      dialogActions("Cancel", submit("Roll back")),
-    ),
-  );
+  const [old, current] = await Promise.all([read(name, version), name.deleted ? undefined : read(name, name.version)]);
+  const itsExpiry = ownExpiry(old);
+  const edit = {
+    value: old.value,
+    json: Boolean(old.json),
+    expires: itsExpiry && daysUntil(itsExpiry) > 0 ? itsExpiry : null,
+    due: old.due ?? null,
+    force: true, // Otherwise the same value would keep the dates of the current version.
+  };
+  const change = new Change(name, current && { ...current, position: name.position }, edit);
+  await review([change], { title: `Roll back to version ${version}?`, action: "Roll back", done: reload, signal });
 }
 
 /** @param {Path} path @param {AbortSignal} signal */

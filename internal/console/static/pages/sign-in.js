@@ -1,25 +1,46 @@
-// The page of a tab that is not signed in.
+// The page of a tab that is not signed in, which covers the open page when a session ends.
 
 /** @import {Content} from "../lib/dom.js" */
 /** @import {Provider} from "../lib/types.js" */
-import { div, h } from "../lib/dom.js";
+import { credentials } from "../lib/api.js";
+import { div, fill, h } from "../lib/dom.js";
 import { field, form, input, submit } from "../lib/forms.js";
 import { leaveForProvider } from "../lib/oidc.js";
-import { reload } from "../lib/routes.js";
 import { session, signInWithToken } from "../lib/session.js";
 import { command, muted } from "../lib/widgets.js";
 import { relayAdvice } from "./relay-advice.js";
 
-/** @param {Content} reason */
-export function signInPage(reason) {
+const cover = h("dialog", { class: "cover", "aria-label": "Sign in", closedby: "none" });
+cover.onclose = () => credentials.renewal && !cover.open && cover.showModal(); // Some browsers ignore closedby.
+
+/** Hides the open page without changing it, and holds its requests back. @param {Content} content */
+export function coverPage(content) {
+  credentials.renewal ??= Promise.withResolvers();
+  fill(cover, content);
+  if (cover.open) return;
+  document.body.append(cover);
+  cover.showModal();
+}
+
+export function uncoverPage() {
+  credentials.renewal?.resolve();
+  credentials.renewal = undefined;
+  cover.classList.remove("cover"); // The focus returns only to what is visible.
+  cover.close();
+  cover.remove();
+  cover.classList.add("cover");
+  fill(cover);
+}
+
+/** @param {Content} reason @param {boolean} covers says that a page waits behind it */
+export function signInPage(reason, covers = false) {
   const { cluster, relay, provider } = session.settings;
   const ways = relay
     ? relayAdvice()
     : [
-        provider && providerForm(provider),
+        provider && providerForm(provider, covers),
         tokenForm(!provider),
-        muted("Or open the console from a terminal, signed in:"),
-        command("dsvctl ui"),
+        !covers && [muted("Or open the console from a terminal, signed in:"), command("dsvctl ui")],
       ];
   return h(
     "main",
@@ -31,11 +52,11 @@ export function signInPage(reason) {
   );
 }
 
-/** @param {Provider} provider */
-function providerForm(provider) {
+/** @param {Provider} provider @param {boolean} covers */
+function providerForm(provider, covers) {
   const binding = input({ placeholder: "sso/developers" });
   return form(
-    () => leaveForProvider(provider, binding.value.trim()),
+    () => leaveForProvider(provider, binding.value.trim(), covers),
     submit(`Continue with ${new URL(provider.authorization_url).hostname}`),
     h("details", {}, h("summary", {}, "I have several roles"), field("Binding", binding)),
     h("hr"),
@@ -46,9 +67,6 @@ function providerForm(provider) {
 function tokenForm(primary) {
   // With the type password, browsers would offer to save the token.
   const token = input({ class: "masked", required: true, autofocus: primary });
-  async function signIn() {
-    await signInWithToken(token.value.trim());
-    reload();
-  }
+  const signIn = () => signInWithToken(token.value.trim());
   return form(signIn, field("Token", token), submit("Sign in", primary ? "primary" : ""));
 }

@@ -184,13 +184,22 @@ export function valueInput({ value = "", json = false }, label = "Value") {
   function changed() {
     if (chosen === "File") return Boolean(body.querySelector("input")?.value);
     try {
-      return mode.text() !== text;
+      return mode.text() !== text || (chosen === "Fields" && !json && value !== "");
     } catch {
       return true; // Only an edit makes fields invalid.
     }
   }
 
+  /** @param {string} entered */
+  function set(entered) {
+    const hadFocus = body.contains(document.activeElement);
+    mode = textMode(entered, label);
+    choose("Text");
+    if (hadFocus) body.querySelector("textarea")?.focus();
+    body.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+
   if (text === null) choose("File");
   else choose(json ? "Fields" : "Text");
-  return { element: body, tabs: div("segments", tabs), read, changed };
+  return { element: body, tabs: div("segments", tabs), read, changed, set };
 }
