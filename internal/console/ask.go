@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/access/review"
 	"github.com/dsvault/dsv/internal/audit/inquiry"
 )
 
@@ -22,6 +23,7 @@ type Cluster interface {
 	inquiry.Cluster
 	inquiry.Scanner
 	WhoAmI(ctx context.Context) (dsv.Identity, error)
+	ReviewAccess(ctx context.Context, q dsv.ReviewQuery) (dsv.AccessReview, error)
 }
 
 // question has the fields of all questions.
@@ -30,7 +32,9 @@ type question struct {
 	Namespace string
 	Below     bool
 	Caller    string
+	Target    string
 	Since     time.Time
+	Until     time.Time
 	Compare   bool
 }
 
@@ -45,6 +49,8 @@ func Ask(ctx context.Context, c Cluster, name string, body []byte) (any, error) 
 		return askRights(ctx, c)
 	case "left-out":
 		return askLeftOut(ctx, c, q)
+	case "review":
+		return askReview(ctx, c, q)
 	case "is-caller", "callers", "leaks":
 		return askOfCaller(ctx, c, name, q)
 	}
@@ -100,6 +106,15 @@ func askLeftOut(ctx context.Context, c Cluster, q question) (any, error) {
 		omitted.Protected = id.Protected.Touching(q.Namespace)
 	}
 	return omitted, nil
+}
+
+// askReview returns a review together with its CSV, so that a download has what the page shows.
+func askReview(ctx context.Context, c Cluster, q question) (any, error) {
+	r, err := c.ReviewAccess(ctx, dsv.ReviewQuery{Target: q.Target, Since: q.Since, Until: q.Until, Verbs: q.Verbs})
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{"review": r, "verdict": review.Verdict(r), "csv": string(review.CSV(r))}, nil
 }
 
 func askOfCaller(ctx context.Context, c Cluster, name string, q question) (any, error) {

@@ -20,6 +20,7 @@ import {
 } from "./lib/session.js";
 import { showName } from "./lib/text.js";
 import { button, failure, link, messageOf, notice, toast } from "./lib/widgets.js";
+import { accessReviewPage } from "./pages/access-review.js";
 import { accessPage } from "./pages/access.js";
 import { auditPage } from "./pages/audit.js";
 import { clusterPage } from "./pages/cluster.js";
@@ -44,6 +45,7 @@ const PAGES = {
   audit: { title: "Audit", render: auditPage },
   exposed: { title: "After a leak", render: exposedPage, parent: "audit" },
   access: { title: "Access", render: accessPage },
+  review: { title: "Access review", render: accessReviewPage, parent: "access" },
   cluster: { title: "Cluster", render: clusterPage },
 };
 

@@ -65,7 +65,7 @@ It needs a token with the observe right, and the audit right on all namespaces.`
 		if err != nil {
 			return err
 		}
-		r, err := confirmedReview(cmd.Context(), a, c, q)
+		r, err := Review(cmd.Context(), a, c, q)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func showPastRights(ctx context.Context, a *cmdutil.App, c *client.Client, name 
 		return err
 	}
 	q.WithoutUse = true
-	r, err := confirmedReview(ctx, a, c, q)
+	r, err := Review(ctx, a, c, q)
 	if err != nil {
 		return err
 	}
@@ -105,6 +105,15 @@ func reviewQuery(a *cmdutil.App, name string, period periodFlags, verbs auth.Ver
 	if !period.at.IsZero() {
 		q.Since, q.Until = period.at.Time, period.at.Add(time.Microsecond)
 	}
+	return q, err
+}
+
+// Review gets a confirmed review that also covers the layers of the project's environments.
+func Review(ctx context.Context, a *cmdutil.App, c *client.Client, q dsv.ReviewQuery) (dsv.AccessReview, error) {
+	target, err := auth.ParseTarget(q.Target)
+	if err != nil {
+		return dsv.AccessReview{}, err
+	}
 	for _, e := range lookup.ProjectEnvironments(a) {
 		for _, layer := range e.Inherits {
 			if _, counts := target.InLayer(e.Namespace, layer); counts && !slices.Contains(q.Layers, layer) {
@@ -112,7 +121,7 @@ func reviewQuery(a *cmdutil.App, name string, period periodFlags, verbs auth.Ver
 			}
 		}
 	}
-	return q, err
+	return confirmedReview(ctx, a, c, q)
 }
 
 // reportGaps warns of all that a review cannot know or prove, and then returns the exit code.

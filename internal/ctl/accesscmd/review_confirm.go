@@ -41,9 +41,9 @@ func confirmedReview(ctx context.Context, a *cmdutil.App, c *client.Client, q ds
 }
 
 func reviewAt(ctx context.Context, a *cmdutil.App, address string, q dsv.ReviewQuery) (dsv.AccessReview, error) {
-	defer func(before cmdutil.Settings) { a.Settings = before }(a.Settings)
-	a.Settings.Addr, a.Settings.NoRetry = []string{address}, true
-	c, err := a.Client()
+	own := *a // dsvctl ui may run several reviews at once.
+	own.Settings.Addr, own.Settings.NoRetry = []string{address}, true
+	c, err := own.Client()
 	if err != nil {
 		return dsv.AccessReview{}, err
 	}

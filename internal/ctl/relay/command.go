@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,7 +74,7 @@ func (u *uiRun) run(ctx context.Context, c *client.Client) error {
 		return Environment{Name: e.Name, Layers: e.Namespaces, Elsewhere: !u.app.Settings.SharesCluster(e)}
 	})
 	console := New(listener.Addr().String(), strings.TrimPrefix(u.app.ClusterName(), "the cluster "), c, environments...)
-	console.scanner = sync.OnceValues(u.app.ScanClient)
+	console.answerQuestions(u.app)
 	link := console.NewLink()
 	u.app.Waiting.Stop()
 	u.app.Note("The console acts as %s in %s.", me.Name, u.app.ClusterName())

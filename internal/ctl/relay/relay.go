@@ -8,7 +8,6 @@
 package relay
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -61,8 +60,6 @@ type Relay struct {
 	mux      *http.ServeMux
 	sessions *sessions
 
-	// scanner returns the client for the reads that only compare values.
-	scanner func() (*client.Client, error)
 	// refused is set while the cluster does not accept the token, so that no link can sign a tab in.
 	refused atomic.Bool
 }
@@ -76,7 +73,6 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 		site:     console.New(console.Settings{Cluster: name, Relay: true, EndToEnd: cluster.EndToEnd()}),
 		mux:      http.NewServeMux(),
 		sessions: newSessions(),
-		scanner:  func() (*client.Client, error) { return cluster, nil },
 	}
 	rl.mux.Handle("GET /{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	rl.mux.HandleFunc("GET "+console.Path, rl.sendFile)
@@ -86,14 +82,18 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 	routes := maps.Clone(forwarded)
 	maps.Copy(routes, projectLayers(environments).routes())
 	routes["POST "+console.ParsePath+"{name}"] = parse
-	routes["POST "+console.AskPath+"{name}"] = rl.ask
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)
 	}
 	for pattern, handle := range routes {
-		rl.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { rl.forward(w, r, handle) })
+		rl.add(pattern, handle)
 	}
 	return rl
+}
+
+// add serves a route to the tabs that are signed in.
+func (rl *Relay) add(pattern string, handle route) {
+	rl.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { rl.forward(w, r, handle) })
 }
 
 // NewLink returns an address that signs one tab in. It replaces the link before it.
@@ -183,26 +183,6 @@ func proxy(c *client.Client, r *http.Request, body []byte) (got response, err er
 func parse(_ *client.Client, r *http.Request, body []byte) (response, error) {
 	parsed, err := console.Parse(r.PathValue("name"), body)
 	return response{status: http.StatusOK, body: parsed}, err
-}
-
-// ask answers one of the pages' questions from the cluster's answers.
-func (rl *Relay) ask(c *client.Client, r *http.Request, body []byte) (response, error) {
-	return answer(console.Ask(r.Context(), scanningCluster{c, rl.scanner}, r.PathValue("name"), body))
-}
-
-// scanningCluster is the [console.Cluster] of a relay.
-type scanningCluster struct {
-	*client.Client
-	scanner func() (*client.Client, error)
-}
-
-// Scan reads a value through the client that the audit log does not take for one of its users.
-func (c scanningCluster) Scan(ctx context.Context, path dsv.Path, version uint64) (dsv.Found, error) {
-	scanner, err := c.scanner()
-	if err != nil {
-		return dsv.Found{}, err
-	}
-	return scanner.Get(ctx, path, &dsv.ReadOptions{Version: version})
 }
 
 func bearer(r *http.Request) string {

@@ -14,6 +14,7 @@ import "./names.mjs";
 import "./parsers.mjs";
 import "./pages.mjs";
 import "./rights.mjs";
+import "./access-review.mjs";
 import "./domains.mjs";
 import "./protected.mjs";
 import "./layers.mjs";

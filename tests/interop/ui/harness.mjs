@@ -71,6 +71,12 @@ export async function get(namespace, key) {
   return { ...found, text: Buffer.from(found.value, "base64").toString() };
 }
 
+/** Reads secrets with another token. */
+export async function readAs(token, namespace, ...keys) {
+  const headers = { Authorization: `Bearer ${token}` };
+  for (const key of keys) assert.ok((await api.get(`${namespaceURL(namespace)}/secrets/${key}`, { headers })).ok());
+}
+
 /** Opens a tab. Its test fails on a script error, a breach of the security policy, or a token in an address. */
 export async function open(t, url) {
   const context = await browser.newContext({

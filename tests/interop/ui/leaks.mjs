@@ -15,6 +15,7 @@ import {
   open,
   project,
   put,
+  readAs,
   row,
   see,
   signedIn,
@@ -22,11 +23,6 @@ import {
   type,
   visit,
 } from "./harness.mjs";
-
-async function readAs(token, namespace, ...keys) {
-  const headers = { Authorization: `Bearer ${token}` };
-  for (const key of keys) assert.ok((await api.get(`${nodes[0]}/v1/ns/${namespace}/secrets/${key}`, { headers })).ok());
-}
 
 const operatorKey = join(env.DSV_TEST_CLUSTER_FILE, "../../operator-1.key");
 

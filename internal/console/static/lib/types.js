@@ -7,14 +7,16 @@
  * @typedef {{name: string, layers: string[], elsewhere?: boolean}} Environment
  * @typedef {{prefix: string, verbs: string[]}} Rule
  * @typedef {{caller: string, name: string, role?: string, roles?: string[], issuer?: string, binding?: string,
- *   bindings?: string[], rules: Rule[], rights: Right[], expires: ?string, protected?: string[]}} Identity
+ *   bindings?: string[], rules: Rule[], rights: Right[], expires: ?string, protected?: string[],
+ *   temporary?: {role: string, expires: string, reason: string}[]}} Identity
  * @typedef {{verbs: string[], only: string, except?: string[]}} Right
  * @typedef {{id: string, name: string, role?: string, roles?: string[], prefixes: string[], verbs: string[],
  *   expires: ?string, end_to_end?: boolean}} Token
  * @typedef {{name: string, rules: Rule[]}} Role
  * @typedef {{name: string, kind: string, issuer: string}} Issuer
  * @typedef {{name: string, issuer: string, role: string, roles?: string[], audiences: string[],
- *   claims: Record<string, string[]>, variables?: Record<string, string>}} Binding
+ *   claims: Record<string, string[]>, variables?: Record<string, string>, expires?: string, reason?: string,
+ *   token?: string}} Binding
  *
  * @typedef {{node: string, addr: string, state: string, sealed: boolean, whole: boolean, stalled: boolean,
  *   shards: number, holes: number, lag: number, disk_free_bytes: number, disk_floor_bytes: number, software: string,
@@ -55,7 +57,7 @@
  * @typedef {{last: string, count: number, caller?: string, caller_name?: string, version?: number, mark?: string,
  *   summed?: boolean}} AuditUse
  * @typedef {AuditUse & Partial<Path> & {time: string, operation: string, outcome: string, gateway: string,
- *   address?: string, detail?: string, holders?: string[]}} AuditEvent
+ *   address?: string, detail?: string, holders?: string[], before?: string, after?: string}} AuditEvent
  * @typedef {{id: string, name: string, access: "active" | "expired" | "revoked" | "unknown", created: ?string,
  *   admin: boolean, made: ?{kind: string, id: string, name: string}[]}} Caller
  * @typedef {{node: string, kind: "ended" | "lost" | "expired" | "changed" | "silent" | "unrecorded" | "moved",

@@ -7,7 +7,7 @@ import { dialogActions, form, input, openDialog } from "../lib/forms.js";
 import { readCaller } from "../lib/names.js";
 import { conceal, go } from "../lib/routes.js";
 import { may, session } from "../lib/session.js";
-import { shellWord } from "../lib/text.js";
+import { dateTime, shellWord } from "../lib/text.js";
 import {
   badge,
   button,
@@ -22,12 +22,16 @@ import {
   needs,
   table,
 } from "../lib/widgets.js";
-import { questionCards } from "./rights.js";
+import { claimTexts, questionCards } from "./rights.js";
 
 /** @param {Visit} visit */
 export function accessPage({ query, signal }) {
   return [
-    heading("Access", "An administrator signs each change with dsvctl, so the admin token never enters a browser."),
+    heading(
+      "Access",
+      "An administrator signs each change with dsvctl, so the admin token never enters a browser.",
+      may("observe") && may("audit") && link("Access review", "review", {}, "button"),
+    ),
     session.me && card("You", identity(session.me)),
     questionCards(query, signal),
     may("observe")
@@ -48,11 +52,21 @@ function identity(me) {
     me.binding && muted(`through ${(me.bindings ?? [me.binding]).map((name) => `${me.issuer}/${name}`).join(", ")}`);
   return facts([
     ["Name", div("chips", h("strong", {}, me.name), muted(h("code", {}, me.caller)), login)],
-    ["Role", roleNames(me) || muted("none")],
+    [
+      "Role",
+      div(
+        "pairs",
+        roleNames(me) || muted("none"),
+        me.temporary?.map((held) => muted(`${held.role} ${ending(held)}`)),
+      ),
+    ],
     ["Sign-in ends", session.settings.relay ? "with dsvctl ui" : expiry(me.expires)],
     ["Rights", rights(me.rules ?? [])],
   ]);
 }
+
+/** Says when a temporary role ends, and why it was given. @param {{expires: string, reason?: string}} temporary */
+const ending = ({ expires, reason }) => `until ${dateTime(expires)}${reason ? `: ${reason}` : ""}`;
 
 /** @param {{roles?: string[]}} holder */
 function roleNames({ roles }) {
@@ -176,15 +190,14 @@ function issuerCells({ name, kind, issuer }) {
 }
 
 /** @param {Binding} binding */
-function bindingCells({ name, issuer, audiences, claims, variables, ...binding }) {
+function bindingCells({ name, issuer, audiences, claims, variables, expires, reason, token, ...binding }) {
   const path = `${issuer}/${name}`;
-  const conditions = Object.entries({ aud: audiences, ...claims }).map(([claim, values]) =>
-    badge(`${claim}: ${values.join(" or ")}`),
-  );
+  const demanded = { ...(audiences?.length > 0 && { aud: audiences }), ...(token && { token: [token] }), ...claims };
+  const conditions = claimTexts(demanded).map((text) => badge(text));
   const filled = Object.entries(variables ?? {}).map(([variable, claim]) => badge(`{${variable}} from ${claim}`));
   return [
     h("strong", {}, path),
-    roleNames(binding),
+    div("titles", roleNames(binding), expires && muted(ending({ expires, reason }))),
     div("chips", conditions, filled),
     change("Delete…", ["binding", "delete", path]),
   ];

@@ -192,10 +192,19 @@ function eventCells(event) {
     ? secretLink({ namespace, key }, showPath({ namespace, key }))
     : namespace && h("code", {}, showName(namespace));
   return [
-    h("time", { datetime: event.time }, dateTime(event.time)),
+    div(
+      "titles",
+      h("time", { datetime: event.time }, dateTime(event.time)),
+      Date.parse(event.last) - Date.parse(event.time) > 60_000 && muted(`until ${dateTime(event.last)}`),
+    ),
     div("titles", callerOf(event), muted(event.address)),
     div("chips", event.operation, event.count > 1 && badge(`×${number(event.count)}`)),
-    div("chips", subject, version && muted(`v${version}`), muted(event.detail)),
+    div(
+      "titles",
+      div("chips", subject, version && muted(`v${version}`), muted(event.detail)),
+      event.before && h("span", { class: "setting" }, muted("before: "), event.before),
+      event.after && h("span", { class: "setting" }, muted("after: "), event.after),
+    ),
     badge(event.outcome, event.outcome === "ok" ? "good" : "bad"),
     div("titles", event.gateway, holders && muted(`shards of ${holders.join(", ")}`)),
   ];

@@ -101,7 +101,7 @@ async function render(namespace, keys, { dialect, extension }, signal) {
 }
 
 /** @param {string} name @param {string} text */
-function saveFile(name, text) {
+export function saveFile(name, text) {
   const href = URL.createObjectURL(new Blob([text], { type: "application/octet-stream" }));
   h("a", { href, download: name }).click();
   URL.revokeObjectURL(href);

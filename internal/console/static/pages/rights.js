@@ -119,10 +119,13 @@ async function who(path, signal) {
   ];
 }
 
+/** Returns what a binding demands of a login. @param {Record<string, string[]>} claims */
+export const claimTexts = (claims = {}) =>
+  Object.entries(claims).map(([claim, values]) => `${claim}: ${values.join(" or ")}`);
+
 /** @param {Rights} rights */
-function callerCell({ kind, name, claims = {}, notes = [] }) {
-  const conditions = Object.entries(claims).map(([claim, values]) => `${claim}: ${values.join(" or ")}`);
-  return div("titles", h("strong", {}, name), muted([kind, ...conditions, ...notes].join("; ")));
+function callerCell({ kind, name, claims, notes = [] }) {
+  return div("titles", h("strong", {}, name), muted([kind, ...claimTexts(claims), ...notes].join("; ")));
 }
 
 /** @param {Effect} rule */

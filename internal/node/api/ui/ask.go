@@ -52,6 +52,10 @@ func (c cluster) AuditReads(ctx context.Context, f dsv.AuditFilter, by dsv.Audit
 	return step(c, false, func() (dsv.AuditReads, error) { return c.Gateway.Audit.AuditReads(ctx, c.Session, f, by) })
 }
 
+func (c cluster) ReviewAccess(ctx context.Context, q dsv.ReviewQuery) (dsv.AccessReview, error) {
+	return step(c, false, func() (dsv.AccessReview, error) { return c.Gateway.Audit.ReviewAccess(ctx, c.Session, q) })
+}
+
 func (c cluster) Scan(ctx context.Context, path dsv.Path, version uint64) (dsv.Found, error) {
 	return step(c, true, func() (dsv.Found, error) {
 		return c.Gateway.Secrets.Get(ctx, c.Session, path, dsv.ReadOptions{Version: version})
