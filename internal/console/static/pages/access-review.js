@@ -125,8 +125,8 @@ const rightCells = (right) => [
   right.until ? timeCell(right.until) : "still held",
 ];
 
-/** @param {?string} time */
-const timeCell = (time) => (time ? h("time", { datetime: time }, dateTime(time)) : "unknown");
+/** Unlike a time element, this may wrap, so that a row with two times fits the page. @param {?string} time */
+const timeCell = (time) => (time ? dateTime(time) : "unknown");
 
 /** @param {HeldRight} right */
 const holderCell = ({ kind, id, name }) => div("titles", h("strong", {}, name), muted(`${kind} ${id}`));
