@@ -93,7 +93,7 @@ func (e Entry) record(time int64) *auditpb.Record {
 		GivenTo:    string(e.GivenTo),
 		Address:    sanitize(e.Address),
 		RequestId:  sanitize(e.RequestID),
-		Detail:     sanitize(e.Detail),
+		Detail:     sanitizeUpTo(e.Detail, e.maxDetail()),
 		Change:     e.Change,
 		Count:      e.Count,
 	}
@@ -107,18 +107,31 @@ func (e Entry) record(time int64) *auditpb.Record {
 	return r
 }
 
-// maxText bounds each free text of a record, in bytes.
-const maxText = 200
+const (
+	// maxText bounds each free text of a record, in bytes.
+	maxText = 200
+	// maxAdmissionsText has room for all bindings and groups of a login, without which a review would miss its caller.
+	maxAdmissionsText = 2 << 10
+)
+
+func (e Entry) maxDetail() int {
+	if e.Operation == dsv.AuditLogin && e.Outcome == "" {
+		return maxAdmissionsText
+	}
+	return maxText
+}
 
 // sanitize removes credentials and control characters from text, and bounds its length.
-func sanitize(text string) string {
+func sanitize(text string) string { return sanitizeUpTo(text, maxText) }
+
+func sanitizeUpTo(text string, limit int) string {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return unicode.ReplacementChar
 	}, redact(text))
-	return strings.ToValidUTF8(text[:min(len(text), maxText)], "")
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }
 
 // credential matches the text of a token, a pass or a JWT.

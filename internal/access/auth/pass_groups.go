@@ -2,6 +2,7 @@ package auth
 
 import (
 	"encoding/hex"
+	"net/url"
 	"slices"
 
 	"github.com/dsvault/dsv/internal/base/crypt"
@@ -43,6 +44,23 @@ func (p *Pass) SetGroups(policy *Policy, terms Terms, claims map[string]any) {
 // HasOnlyGroupsOf reports whether a JWT has all groups that the pass names.
 func (p *Pass) HasOnlyGroupsOf(claims map[string]any) bool {
 	return len(p.Groups) == 0 || containsAll(lists.Map(ClaimValues(claims, GroupsClaim), groupHash), p.Groups)
+}
+
+// GroupPaths returns the [Binding.GroupPath] of each group through which a pass with these terms gets a temporary role.
+func (t Terms) GroupPaths(policy *Policy, pass *Pass) (paths []string) {
+	for _, b := range policy.temporaries().byIssuer[t.Issuer.ID] {
+		if pass.isInGroupOf(b) && t.receives(b, pass) {
+			paths = append(paths, b.GroupPath())
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// GroupPath returns the name of a temporary binding's group in the audit log, as in sso/groups=on-call.
+func (b *Binding) GroupPath() string {
+	c := b.Conditions[0]
+	return BindingPath(b.Issuer, shortName(c.Claim+"="+url.PathEscape(c.Values[0])))
 }
 
 func (p *Pass) isInGroupOf(b *Binding) bool {

@@ -55,20 +55,33 @@ func (c *Caller) addTemporaryRole(policy *Policy, b *Binding) {
 // receives reports whether a pass with these terms gets the role of a temporary binding of its issuer.
 func (t Terms) receives(b *Binding, pass *Pass) bool {
 	first := t.Bindings[0]
-	// A prefix admin chooses the audience and the name claim of its bindings, so their logins prove nothing to others.
-	if first.RequiresExplicitLogin() && !OwnerOf(first.Name).Owns(b.Roles[0].Name) {
+	if !first.mayReceive(b) {
 		return false
 	}
-	wanted := b.Conditions[0]
 	if b.NameClaim != "" {
-		wanted.Values = []string{shortName(wanted.Values[0])}
+		wanted := b.Conditions[0]
+		wanted.Values = []string{b.Person()}
 		wanted.ignoresDomainCase = isEmail(wanted.Claim)
 		return first.nameClaim() == b.NameClaim && wanted.Accepts(pass.Name)
 	}
-	provesGroup := func(c Condition) bool { return c.Claim == wanted.Claim && slices.Equal(c.Values, wanted.Values) }
-	isOnlyForGroup := func(own *Binding) bool { return slices.ContainsFunc(own.Conditions, provesGroup) }
-	return slices.ContainsFunc(t.Bindings, isOnlyForGroup) || pass.isInGroupOf(b)
+	return slices.ContainsFunc(t.Bindings, b.IsForAllLoginsOf) || pass.isInGroupOf(b)
 }
+
+// mayReceive reports whether the binding's logins can get the role of a temporary binding. A prefix admin chooses the
+// audience and the name claim of its bindings, so their logins prove nothing to others.
+func (b *Binding) mayReceive(temporary *Binding) bool {
+	return !b.RequiresExplicitLogin() || OwnerOf(b.Name).Owns(temporary.Roles[0].Name)
+}
+
+// IsForAllLoginsOf reports whether a temporary binding is for a group, and another binding admits only that group.
+func (b *Binding) IsForAllLoginsOf(other *Binding) bool {
+	wanted := b.Conditions[0]
+	provesGroup := func(c Condition) bool { return c.Claim == wanted.Claim && slices.Equal(c.Values, wanted.Values) }
+	return b.NameClaim == "" && other.mayReceive(b) && slices.ContainsFunc(other.Conditions, provesGroup)
+}
+
+// Person returns the name of the logins that a temporary binding with a name claim is for.
+func (b *Binding) Person() string { return shortName(b.Conditions[0].Values[0]) }
 
 // temporaryRoles describes the roles that the caller has from temporary bindings.
 func (c *Caller) temporaryRoles() []dsv.TemporaryRole {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
@@ -24,46 +23,25 @@ func (r *Review) Question(use bool) (dsv.AuditFilter, []*auditpb.Right) {
 	if !use {
 		f.Operation = dsv.AuditLogin
 	}
-	created := map[string]int64{}
-	for _, c := range r.history.Changes {
-		if c.GetType() == auth.BindingType && len(c.GetBefore()) == 0 {
-			created[c.GetItem()] = c.GetAtUs()
-		}
-	}
+	bindings := bindingVersionsOf(r.history)
 	return f, lists.Map(r.rights, func(right *right) *auditpb.Right {
 		verbs, _ := auth.ParseVerbs(right.Verbs) // They come from a Verb.
 		from, until := r.periodOf(right)
 		asked := &auditpb.Right{
-			Holder:     right.Kind + ":" + right.ID,
-			Patterns:   right.patterns,
-			Verbs:      uint32(verbs),
-			Period:     &auditpb.Period{From: from.UnixMicro(), Until: until.UnixMicro()},
-			LoginsFrom: from.UnixMicro(),
+			Patterns: right.patterns,
+			Verbs:    uint32(verbs),
+			Period:   &auditpb.Period{From: from.UnixMicro(), Until: until.UnixMicro()},
 		}
 		switch right.Kind {
 		case dsv.RightsOfOperator:
 			asked.Holder = auth.Operator
 		case dsv.RightsOfBinding:
-			asked.Binding = right.Name
-			if b := right.binding; !b.Expires.IsZero() {
-				asked.Person = auth.SoleElement(b.Claims[b.NameClaim])
-				asked.Group = b.NameClaim == ""
-			}
-			asked.LoginsFrom = max(oldestLiveLogin(right.binding, from), created[right.ID]-clockSkew.Microseconds())
+			bindings.addLogins(asked, right.ID)
+		default:
+			asked.Holder = right.Kind + ":" + right.ID
 		}
 		return asked
 	})
-}
-
-// clockSkew is how far the log's clock may be ahead of a node's.
-const clockSkew = 10 * time.Second
-
-// oldestLiveLogin returns the earliest time of a login that may still be valid at a time.
-func oldestLiveLogin(b dsv.Binding, at dsv.Time) int64 {
-	if b.PeriodSeconds != 0 && b.MaxTTLSeconds == 0 {
-		return 0
-	}
-	return max(at.UnixMicro()-cmp.Or(b.MaxTTLSeconds, b.TTLSeconds)*dsv.MicrosPerSecond, 0)
 }
 
 // periodOf returns the part of a right's period that the review is about.

@@ -2270,13 +2270,13 @@ func (x *Problem) GetDetail() string {
 }
 
 // Uses asks for a tally of each right and caller, from a sequence number on. A tally has the index of its right as
-// its sequence. Without rights, it asks for the logins that several bindings have admitted.
+// its sequence. Without rights, it asks for the logins that have several admissions.
 type Uses struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Filter        *Filter                `protobuf:"bytes,1,opt,name=filter,proto3" json:"filter,omitempty"`
 	From          uint64                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	Rights        []*Right               `protobuf:"bytes,3,rep,name=rights,proto3" json:"rights,omitempty"`
-	Logins        []*Record              `protobuf:"bytes,4,rep,name=logins,proto3" json:"logins,omitempty"`                         // those of all members that several bindings have admitted
+	Logins        []*Record              `protobuf:"bytes,4,rep,name=logins,proto3" json:"logins,omitempty"`                         // those of all members that have several admissions
 	OpenFolds     bool                   `protobuf:"varint,5,opt,name=open_folds,json=openFolds,proto3" json:"open_folds,omitempty"` // as in Sum
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2347,17 +2347,15 @@ func (x *Uses) GetOpenFolds() bool {
 	return false
 }
 
-// Right is what one token, binding or operator key could do in a period.
+// Right is what one token, binding or operator key could do in a period. It has a holder, admissions or a person.
 type Right struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Holder        string                 `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`     // "token:ID", "binding:ID" or "operator"
-	Binding       string                 `protobuf:"bytes,2,opt,name=binding,proto3" json:"binding,omitempty"`   // ISSUER/NAME
-	Patterns      []string               `protobuf:"bytes,3,rep,name=patterns,proto3" json:"patterns,omitempty"` // without variables
-	Verbs         uint32                 `protobuf:"varint,4,opt,name=verbs,proto3" json:"verbs,omitempty"`      // an auth.Verb
+	Holder        string                 `protobuf:"bytes,1,opt,name=holder,proto3" json:"holder,omitempty"`         // "token:ID" or "operator"
+	Admissions    []*Admission           `protobuf:"bytes,2,rep,name=admissions,proto3" json:"admissions,omitempty"` // through which logins have it
+	Patterns      []string               `protobuf:"bytes,3,rep,name=patterns,proto3" json:"patterns,omitempty"`     // without variables
+	Verbs         uint32                 `protobuf:"varint,4,opt,name=verbs,proto3" json:"verbs,omitempty"`          // an auth.Verb
 	Period        *Period                `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
-	LoginsFrom    int64                  `protobuf:"varint,6,opt,name=logins_from,json=loginsFrom,proto3" json:"logins_from,omitempty"` // a login from this time on may have lasted into the period
-	Person        string                 `protobuf:"bytes,7,opt,name=person,proto3" json:"person,omitempty"`                            // the name of the logins to which a temporary binding gives it
-	Group         bool                   `protobuf:"varint,8,opt,name=group,proto3" json:"group,omitempty"`                             // a temporary binding gives it to the logins of a group
+	Person        string                 `protobuf:"bytes,6,opt,name=person,proto3" json:"person,omitempty"` // the name of the logins to which a temporary binding gives it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2399,11 +2397,11 @@ func (x *Right) GetHolder() string {
 	return ""
 }
 
-func (x *Right) GetBinding() string {
+func (x *Right) GetAdmissions() []*Admission {
 	if x != nil {
-		return x.Binding
+		return x.Admissions
 	}
-	return ""
+	return nil
 }
 
 func (x *Right) GetPatterns() []string {
@@ -2427,13 +2425,6 @@ func (x *Right) GetPeriod() *Period {
 	return nil
 }
 
-func (x *Right) GetLoginsFrom() int64 {
-	if x != nil {
-		return x.LoginsFrom
-	}
-	return 0
-}
-
 func (x *Right) GetPerson() string {
 	if x != nil {
 		return x.Person
@@ -2441,11 +2432,65 @@ func (x *Right) GetPerson() string {
 	return ""
 }
 
-func (x *Right) GetGroup() bool {
+// Admission is a binding, or a group that logins carry.
+type Admission struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`                            // as in the record of a login
+	BindingId     string                 `protobuf:"bytes,2,opt,name=binding_id,json=bindingId,proto3" json:"binding_id,omitempty"` // empty for a group
+	Since         int64                  `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`                         // a login from this time on may have lasted into the period of the right
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Admission) Reset() {
+	*x = Admission{}
+	mi := &file_audit_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Admission) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Admission) ProtoMessage() {}
+
+func (x *Admission) ProtoReflect() protoreflect.Message {
+	mi := &file_audit_proto_msgTypes[30]
 	if x != nil {
-		return x.Group
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
 	}
-	return false
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Admission.ProtoReflect.Descriptor instead.
+func (*Admission) Descriptor() ([]byte, []int) {
+	return file_audit_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *Admission) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Admission) GetBindingId() string {
+	if x != nil {
+		return x.BindingId
+	}
+	return ""
+}
+
+func (x *Admission) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
 }
 
 // History asks for the hash of a member's history of access: see control.History.Sum. It needs no caller.
@@ -2459,7 +2504,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_audit_proto_msgTypes[30]
+	mi := &file_audit_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2471,7 +2516,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_audit_proto_msgTypes[30]
+	mi := &file_audit_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2484,7 +2529,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_audit_proto_rawDescGZIP(), []int{30}
+	return file_audit_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *History) GetCount() uint64 {
@@ -2691,17 +2736,21 @@ const file_audit_proto_rawDesc = "" +
 	"\x06rights\x18\x03 \x03(\v2\x13.dsv.audit.v1.RightR\x06rights\x12,\n" +
 	"\x06logins\x18\x04 \x03(\v2\x14.dsv.audit.v1.RecordR\x06logins\x12\x1d\n" +
 	"\n" +
-	"open_folds\x18\x05 \x01(\bR\topenFolds\"\xe8\x01\n" +
+	"open_folds\x18\x05 \x01(\bR\topenFolds\"\xd0\x01\n" +
 	"\x05Right\x12\x16\n" +
-	"\x06holder\x18\x01 \x01(\tR\x06holder\x12\x18\n" +
-	"\abinding\x18\x02 \x01(\tR\abinding\x12\x1a\n" +
+	"\x06holder\x18\x01 \x01(\tR\x06holder\x127\n" +
+	"\n" +
+	"admissions\x18\x02 \x03(\v2\x17.dsv.audit.v1.AdmissionR\n" +
+	"admissions\x12\x1a\n" +
 	"\bpatterns\x18\x03 \x03(\tR\bpatterns\x12\x14\n" +
 	"\x05verbs\x18\x04 \x01(\rR\x05verbs\x12,\n" +
-	"\x06period\x18\x05 \x01(\v2\x14.dsv.audit.v1.PeriodR\x06period\x12\x1f\n" +
-	"\vlogins_from\x18\x06 \x01(\x03R\n" +
-	"loginsFrom\x12\x16\n" +
-	"\x06person\x18\a \x01(\tR\x06person\x12\x14\n" +
-	"\x05group\x18\b \x01(\bR\x05group\"5\n" +
+	"\x06period\x18\x05 \x01(\v2\x14.dsv.audit.v1.PeriodR\x06period\x12\x16\n" +
+	"\x06person\x18\x06 \x01(\tR\x06person\"T\n" +
+	"\tAdmission\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1d\n" +
+	"\n" +
+	"binding_id\x18\x02 \x01(\tR\tbindingId\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x03R\x05since\"5\n" +
 	"\aHistory\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x14\n" +
 	"\x05until\x18\x02 \x01(\x03R\x05untilB/Z-github.com/dsvault/dsv/internal/audit/auditpbb\x06proto3"
@@ -2718,7 +2767,7 @@ func file_audit_proto_rawDescGZIP() []byte {
 	return file_audit_proto_rawDescData
 }
 
-var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_audit_proto_goTypes = []any{
 	(*Record)(nil),        // 0: dsv.audit.v1.Record
 	(*Head)(nil),          // 1: dsv.audit.v1.Head
@@ -2750,7 +2799,8 @@ var file_audit_proto_goTypes = []any{
 	(*Problem)(nil),       // 27: dsv.audit.v1.Problem
 	(*Uses)(nil),          // 28: dsv.audit.v1.Uses
 	(*Right)(nil),         // 29: dsv.audit.v1.Right
-	(*History)(nil),       // 30: dsv.audit.v1.History
+	(*Admission)(nil),     // 30: dsv.audit.v1.Admission
+	(*History)(nil),       // 31: dsv.audit.v1.History
 }
 var file_audit_proto_depIdxs = []int32{
 	1,  // 0: dsv.audit.v1.Heads.heads:type_name -> dsv.audit.v1.Head
@@ -2766,7 +2816,7 @@ var file_audit_proto_depIdxs = []int32{
 	22, // 10: dsv.audit.v1.Request.part:type_name -> dsv.audit.v1.Part
 	12, // 11: dsv.audit.v1.Request.logins:type_name -> dsv.audit.v1.Logins
 	28, // 12: dsv.audit.v1.Request.uses:type_name -> dsv.audit.v1.Uses
-	30, // 13: dsv.audit.v1.Request.history:type_name -> dsv.audit.v1.History
+	31, // 13: dsv.audit.v1.Request.history:type_name -> dsv.audit.v1.History
 	18, // 14: dsv.audit.v1.Request.copy:type_name -> dsv.audit.v1.ChainName
 	3,  // 15: dsv.audit.v1.Newest.filter:type_name -> dsv.audit.v1.Filter
 	4,  // 16: dsv.audit.v1.Newest.before:type_name -> dsv.audit.v1.SortKey
@@ -2800,12 +2850,13 @@ var file_audit_proto_depIdxs = []int32{
 	3,  // 44: dsv.audit.v1.Uses.filter:type_name -> dsv.audit.v1.Filter
 	29, // 45: dsv.audit.v1.Uses.rights:type_name -> dsv.audit.v1.Right
 	0,  // 46: dsv.audit.v1.Uses.logins:type_name -> dsv.audit.v1.Record
-	20, // 47: dsv.audit.v1.Right.period:type_name -> dsv.audit.v1.Period
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	30, // 47: dsv.audit.v1.Right.admissions:type_name -> dsv.audit.v1.Admission
+	20, // 48: dsv.audit.v1.Right.period:type_name -> dsv.audit.v1.Period
+	49, // [49:49] is the sub-list for method output_type
+	49, // [49:49] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_audit_proto_init() }
@@ -2833,7 +2884,7 @@ func file_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_audit_proto_rawDesc), len(file_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   31,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

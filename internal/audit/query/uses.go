@@ -24,10 +24,12 @@ func (q *Query) Users(ctx context.Context, f dsv.AuditFilter, rights []*auditpb.
 	q.discoverChains(ctx, nil)
 	question := &auditpb.Uses{Filter: encodeFilter(f), Rights: rights}
 	for _, right := range rights {
-		question.Filter.Since = min(question.Filter.Since, right.LoginsFrom)
+		for _, a := range right.Admissions {
+			question.Filter.Since = min(question.Filter.Since, a.Since)
+		}
 	}
-	if slices.ContainsFunc(rights, func(r *auditpb.Right) bool { return r.Binding != "" }) {
-		question.Logins = q.loginsOfSeveralBindings(ctx, question.Filter)
+	if slices.ContainsFunc(rights, func(r *auditpb.Right) bool { return len(r.Admissions) > 0 }) {
+		question.Logins = q.loginsWithSeveralAdmissions(ctx, question.Filter)
 	}
 	if proto.Size(question) > maxQueryBytes {
 		return nil, dsv.AuditCoverage{}, errTooManyUses
@@ -75,13 +77,17 @@ func userOf(f *fetches, until int64) dsv.RightUser {
 	}
 }
 
-func (q *Query) loginsOfSeveralBindings(ctx context.Context, f *auditpb.Filter) (logins []*auditpb.Record) {
+// loginsWithSeveralAdmissions returns one record for each caller and list of admissions, from its first to its last login.
+func (q *Query) loginsWithSeveralAdmissions(ctx context.Context, f *auditpb.Filter) (logins []*auditpb.Record) {
 	filter := &auditpb.Filter{Operation: string(dsv.AuditLogin), Since: f.Since, Until: f.Until}
-	seen := map[[2]string]bool{}
+	seen := map[[2]string]*auditpb.Record{}
 	q.scanUses(ctx, &auditpb.Uses{Filter: filter}, func(_ *source, r *auditpb.Record) bool {
-		if key := [2]string{r.Caller, r.Detail}; !seen[key] {
-			seen[key] = true
+		key := [2]string{r.Caller, r.Detail}
+		if seen[key] == nil {
+			seen[key] = r
 			logins = append(logins, r)
+		} else {
+			audit.Merge(seen[key], r)
 		}
 		return len(logins) <= audit.MaxElements
 	})

@@ -3,11 +3,14 @@ package query_test
 import (
 	"fmt"
 	"runtime"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/audit"
 	"github.com/dsvault/dsv/internal/audit/auditpb"
 )
 
@@ -34,6 +37,38 @@ func TestUseCountsForItsRightEvenIfTheGatewayHidesIt(t *testing.T) {
 			rightToRead("other", "shop", start, end),
 		})
 		if err != nil || len(users[0]) != 1 || users[0][0].Uses != 2 || len(users[1])+len(users[2])+len(users[3]) > 0 {
+			t.Errorf("got %+v, %v", users, err)
+		}
+	})
+}
+
+// loginOf returns the record of a login through some bindings. The first has the id "1".
+func loginOf(name string, paths ...string) audit.Entry {
+	id := (&auth.Pass{BindingID: "1", Name: name}).CallerID()
+	caller := audit.Caller{ID: id, Name: name, Account: "binding:1"}
+	return audit.Entry{Operation: dsv.AuditLogin, Caller: caller, Detail: strings.Join(paths, audit.AdmissionSeparator)}
+}
+
+func TestARightOfABindingNamesOnlyThoseWhomItAdmittedThen(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, c *cluster) {
+		many := slices.Repeat([]string{"sso/" + strings.Repeat("x", 64)}, auth.MaxBindings-1)
+		start := time.Now()
+		c.record("n1", loginOf("left", "sso/all", "sso/ops"))
+		time.Sleep(3 * time.Hour)
+		for _, login := range []audit.Entry{loginOf("left", "sso/all"), loginOf("busy", append(many, "sso/ops")...)} {
+			renewal := audit.Entry{Operation: dsv.AuditLogin, Caller: login.Caller, Detail: "child token"}
+			read := readOf("", "shop", "K")
+			read.Caller = login.Caller
+			for _, e := range []audit.Entry{login, renewal, read} {
+				c.record("n1", e)
+			}
+		}
+		right := rightToRead("", "shop", start.Add(2*time.Hour), start.Add(4*time.Hour))
+		right.Holder = ""
+		right.Admissions = []*auditpb.Admission{{Path: "sso/ops", BindingId: "2", Since: start.Add(time.Hour).UnixMicro()}}
+		wider := rightToRead("other", "shop", start, start.Add(4*time.Hour))
+		users, _, err := c.query().Users(ctx, dsv.AuditFilter{}, []*auditpb.Right{right, wider})
+		if err != nil || len(users[0]) != 1 || users[0][0].Name != "busy" || users[0][0].Logins != 1 || users[0][0].Uses != 1 {
 			t.Errorf("got %+v, %v", users, err)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/node/txn"
@@ -196,7 +197,7 @@ func (au *Authenticator) refusedSigner(signer *auth.Signer) audit.Caller {
 
 // auditLogin annotates the request's audit record with a login. For a refusal it includes only the reason's code and
 // the name of the claim, since the error's text may quote the JWT.
-func auditLogin(ctx context.Context, method string, l dsv.Login, err error) {
+func auditLogin(ctx context.Context, method string, l dsv.Login, err error, groups ...string) {
 	e := audit.Entry{
 		Operation: dsv.AuditLogin,
 		Caller:    audit.Caller{ID: l.Caller, Name: l.Name, Replica: l.Replica},
@@ -205,9 +206,8 @@ func auditLogin(ctx context.Context, method string, l dsv.Login, err error) {
 	switch {
 	case err == nil && l.Binding != "":
 		e.Caller.Account = "binding:" + e.Detail
-		for _, other := range l.Bindings[1:] {
-			e.Detail += ", " + auth.BindingPath(l.Issuer, other)
-		}
+		paths := lists.Map(l.Bindings, func(name string) string { return auth.BindingPath(l.Issuer, name) })
+		e.Detail = strings.Join(append(paths, groups...), audit.AdmissionSeparator)
 	case err == nil:
 		e.Caller.Account = l.Caller
 	case len(dsv.AsError(err).Faults) > 0:

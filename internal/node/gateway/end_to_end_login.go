@@ -40,9 +40,9 @@ func (l EndToEndLogin) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, 
 func (l EndToEndLogin) Endorse(ctx context.Context, q e2e.Login) ([]byte, error) {
 	signature, described, err := l.steps.Endorse(ctx, q)
 	if err != nil {
-		return nil, l.auditFailure(ctx, described, err)
+		return nil, l.auditFailure(ctx, described.Login, err)
 	}
-	auditLogin(ctx, "jwt", described, nil)
+	auditLogin(ctx, "jwt", described.Login, nil, described.Groups...)
 	return signature, nil
 }
 

@@ -49,8 +49,9 @@ func newLogins(cfg Config, authn *Authenticator) *Logins {
 
 // Login exchanges a JWT for a pass, which the caller wipes. A refusal is a [dsv.LoginRefused]. With an error, the
 // result still names issuer, binding and caller, as far as they are known.
-func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, err error) {
-	defer func() { auditLogin(ctx, "jwt", l, err) }()
+func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (_ dsv.Login, err error) {
+	var l login.Result
+	defer func() { auditLogin(ctx, "jwt", l.Login, err, l.Groups...) }()
 	if err := cmp.Or(lg.health.CanAuthenticate(), lg.partitions.Config().Level.CheckWritable()); err != nil {
 		return dsv.Login{}, err
 	}
@@ -58,9 +59,9 @@ func (lg *Logins) Login(ctx context.Context, q dsv.LoginRequest) (l dsv.Login, e
 	defer cancel()
 	l, err = lg.loginService.Login(ctx, q)
 	if err != nil {
-		return l, cmp.Or(lg.health.Refusal(health.TokensUnread), err)
+		return l.Login, cmp.Or(lg.health.Refusal(health.TokensUnread), err)
 	}
-	return l, nil
+	return l.Login, nil
 }
 
 // LoginAppRole returns a child of the static token dsv.ROLE_ID.SECRET_ID. Wrong guesses lock nobody out.

@@ -222,8 +222,14 @@ func (a admitted) pass(t *jwt.Token, settings *auth.TokenSet, level format.Level
 	return pass
 }
 
+// Result is a login, with what only the audit log needs of it.
+type Result struct {
+	dsv.Login
+	Groups []string // see auth.Terms.GroupPaths
+}
+
 // describe returns what is known of the caller before there is a pass.
-func (a admitted) describe() dsv.Login {
+func (a admitted) describe() Result {
 	first := a[0]
 	l := dsv.Login{Name: first.name}
 	if first.issuer != nil {
@@ -234,13 +240,13 @@ func (a admitted) describe() dsv.Login {
 		l.Binding = first.binding.Name
 		l.Bindings = a.terms().BindingNames()
 	}
-	return l
+	return Result{Login: l}
 }
 
 // describePass returns the fields of a login's result that depend on neither the key nor the expiry of the pass.
-func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t *jwt.Token) dsv.Login {
+func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t *jwt.Token) Result {
 	caller := terms.Caller(settings, auth.NewChain(auth.Chain{Pass: pass}))
-	return dsv.Login{
+	l := dsv.Login{
 		Caller:     caller.ID,
 		Name:       caller.Name,
 		Replica:    caller.Replica,
@@ -252,4 +258,5 @@ func describePass(settings *auth.TokenSet, terms auth.Terms, pass *auth.Pass, t 
 		Bindings:   caller.Bindings,
 		Metadata:   metadataOf(terms.Issuer, t),
 	}
+	return Result{Login: l, Groups: terms.GroupPaths(settings.Policy(), pass)}
 }

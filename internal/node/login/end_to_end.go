@@ -65,7 +65,7 @@ func (d EndToEnd) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error
 	}
 	bindings, err := d.s.admit(settings.Policy(), a)
 	if err != nil {
-		return e2e.LoginTerms{Login: bindings.describe()}, withFixedTimeTexts(err)
+		return e2e.LoginTerms{Login: bindings.describe().Login}, withFixedTimeTexts(err)
 	}
 	pass := bindings.pass(a.jwt, settings, d.s.partitions.Config().Level, [ed25519.PublicKeySize]byte{})
 	pass.ExpiresMicros = 1 // A pass without an expiry is malformed, so this is a placeholder.
@@ -78,12 +78,12 @@ func (d EndToEnd) Terms(ctx context.Context, q e2e.Login) (e2e.LoginTerms, error
 		Pass:   pass.Bytes(),
 		TTL:    terms.Lifetime().TTL,
 		Stores: stores,
-		Login:  describePass(settings, terms, pass, a.jwt),
+		Login:  describePass(settings, terms, pass, a.jwt).Login,
 	}, nil
 }
 
 // Endorse is [Service.Endorse] for a pass that has the connection's key. The request must name its issuer.
-func (d EndToEnd) Endorse(ctx context.Context, q e2e.Login) (signature []byte, l dsv.Login, _ error) {
+func (d EndToEnd) Endorse(ctx context.Context, q e2e.Login) (signature []byte, l Result, _ error) {
 	pass, err := auth.ParsePass(q.Pass)
 	if err != nil || q.Issuer == "" {
 		return nil, l, e2e.ErrMalformed

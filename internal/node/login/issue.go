@@ -18,14 +18,14 @@ const (
 
 // Login verifies a JWT, and returns a pass that at least k members have signed. The JWT's signature stays on this
 // node. With an error, the result still names issuer, binding and caller, as far as they are known.
-func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (dsv.Login, error) {
+func (s *Service) Login(ctx context.Context, q dsv.LoginRequest) (Result, error) {
 	settings := s.partitions.Tokens()
 	if err := s.RefuseEndToEndJWT(ctx, q.JWT); err != nil {
-		return dsv.Login{}, err
+		return Result{}, err
 	}
 	named, err := issuerNamed(settings.Policy(), q.Issuer)
 	if err != nil {
-		return dsv.Login{}, err
+		return Result{}, err
 	}
 	t, signature, err := jwt.Parse(q.JWT.Reveal())
 	if err != nil {
