@@ -42,12 +42,15 @@ func (p *backupPlace) isSilent(now time.Time) bool {
 	return now.Sub(p.heardAt) >= maxJobSilence
 }
 
-// finding reports expired backups that stay, worded to follow the node's name. It is nil once the job is gone.
+// finding reports what is wrong with the place, worded to follow the node's name. It is nil once the job is gone.
 func (p *backupPlace) finding(now time.Time) *health.Finding {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leftover == "" || now.Sub(p.heardAt) > day {
 		return nil
+	}
+	if p.leftover == recovery.AuditAges {
+		return health.BackupsLoseAudit.Newf("has backups that lose older parts of the audit log: %s", p.leftover.Remedy())
 	}
 	return health.BackupsStay.Newf("has expired backups that stay, with any destroyed secrets in them: %s", p.leftover.Remedy())
 }

@@ -31,6 +31,10 @@ func TestALeftoverIsAFindingUntilTheJobWithdrawsIt(t *testing.T) {
 	if f := p.finding(now.Add(2 * day)); f != nil {
 		t.Errorf("a job that is gone leaves %v", f)
 	}
+	p.note(now, recovery.Place{Ending: true, Leftover: recovery.AuditAges})
+	if f := p.finding(now); f == nil || !strings.Contains(f.Error(), "lose older parts of the audit log") {
+		t.Errorf("the finding is %v", f)
+	}
 	p.note(now, recovery.Place{Ending: true})
 	if f := p.finding(now); f != nil {
 		t.Errorf("the mended bucket leaves %v", f)

@@ -38,8 +38,8 @@ type Place struct {
 	Leftover Leftover `json:"leftover,omitempty"`
 }
 
-// Leftover is the reason why expired backups stay in a place, or "". It is a word, so that a job can put no advice of
-// its own into the status.
+// Leftover is the reason why a place keeps expired backups or loses the audit log, or "". It is a word, so that a job
+// can put no advice of its own into the status.
 type Leftover string
 
 // The reasons.
@@ -47,6 +47,7 @@ const (
 	OldVersions Leftover = "versions"
 	Archived    Leftover = "archived"
 	Undeletable Leftover = "undeletable"
+	AuditAges   Leftover = "audit"
 )
 
 // Remedy returns the cause and the step that ends it.
@@ -57,6 +58,9 @@ func (l Leftover) Remedy() string {
 		return "the bucket keeps versions, so add a lifecycle rule with NoncurrentVersionExpiration" + visible
 	case Archived:
 		return "the bucket archives them, so add a lifecycle rule with Expiration" + visible
+	case AuditAges:
+		return "a lifecycle rule archives or deletes the folder audit-* by age, " +
+			"so narrow its prefix to the backups, whose names begin with that of the cluster"
 	}
 	return "the job must be allowed to read and delete them, and its log names the files"
 }

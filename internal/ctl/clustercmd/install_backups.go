@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/bundle"
 	"github.com/dsvault/dsv/internal/operator/machine"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // bucketTimeout bounds the look at a bucket, for which no installation should wait long.
@@ -33,7 +34,7 @@ func (in *remoteInstall) changeBackups(view *setup.Directory) error {
 // warnOfLeftovers names the lifecycle rule that the bucket of this machine's job lacks. Only this machine has the
 // job's role, so the command takes on the job's variables for that.
 func warnOfLeftovers(ctx context.Context, m *machine.Machine, job *bundle.BackupJob) {
-	if job == nil || job.Keep == 0 || bundle.Bucket(job.Place) == "" {
+	if job == nil || bundle.Bucket(job.Place) == "" {
 		return
 	}
 	for line := range strings.Lines(job.Credentials) {
@@ -43,9 +44,11 @@ func warnOfLeftovers(ctx context.Context, m *machine.Machine, job *bundle.Backup
 	}
 	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
 	defer cancel()
-	switch leftover, err := backup.MissingRule(ctx, job.Place); {
+	switch leftover, err := backup.MissingRule(ctx, job.Place, job.Keep); {
 	case err != nil:
 		m.Printf("WARNING: the backup job may not reach %s: %v", job.Place, err)
+	case leftover == recovery.AuditAges:
+		m.Printf("WARNING: the backup job refuses the rules of %s: %s", job.Place, leftover.Remedy())
 	case leftover != "":
 		m.Printf("WARNING: expired backups would stay in %s: %s", job.Place, leftover.Remedy())
 	}

@@ -79,23 +79,29 @@ func TestAJobNamesTheMissingLifecycleRule(t *testing.T) {
 		{versioned: true, rules: rule("Enabled", "dsv/", versions)}:  "",
 		{versioned: true, rules: rule("Enabled", "logs/", versions)}: recovery.OldVersions,
 		{versioned: true, rules: rule("Disabled", "", versions)}:     recovery.OldVersions,
-		{archived: true}:                                    recovery.Archived,
-		{rules: rule("Enabled", "", archive)}:               recovery.Archived,
-		{archived: true, rules: rule("Enabled", "", files)}: "",
+		{archived: true}: recovery.Archived,
+		{rules: rule("Enabled", "dsv/prod-", archive)}:                                 recovery.Archived,
+		{archived: true, rules: rule("Enabled", "dsv/prod-", files)}:                   "",
+		{rules: rule("Enabled", "", archive)}:                                          recovery.AuditAges,
+		{rules: rule("Enabled", "dsv/", files)}:                                        recovery.AuditAges,
+		{rules: rule("Enabled", "dsv/", "<Expiration><Days>2555</Days></Expiration>")}: "",
 	} {
 		s := newSite(t)
 		var said strings.Builder
 		s.Out, s.Note = "s3://bucket/dsv", func(format string, a ...any) { fmt.Fprintf(&said, format, a...) }
 		b.start(t, s.stream("n1", "a", 100))
 		n := &fakeNode{site: s, leftover: recovery.Undeletable}
-		if _, err := n.run(day); err != nil || n.leftover != want {
+		if _, err := n.run(day); (err != nil) != (want == recovery.AuditAges) || n.leftover != want {
 			t.Errorf("%+v: the job reports %q and %v, want %q", b, n.leftover, err, want)
 		}
 		if b.archived && want != "" && !strings.Contains(said.String(), expiredKey) {
 			t.Errorf("%+v: the job says %q", b, &said)
 		}
-		if got, err := MissingRule(t.Context(), s.Out); err != nil || got != want && !b.archived {
+		if got, err := MissingRule(t.Context(), s.Out, day); err != nil || got != want && !b.archived {
 			t.Errorf("%+v: the installation finds %q and %v, want %q", b, got, err, want)
+		}
+		if _, err := n.run(0); (err != nil) != (want == recovery.AuditAges) {
+			t.Errorf("%+v: a job that deletes nothing ends with %v", b, err)
 		}
 	}
 }

@@ -15,15 +15,13 @@ import (
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// retain deletes what has expired, and returns why such backups stay all the same. set is recovery.Advice.Set.
+// retain deletes what has expired, and returns what is wrong with the place. set is recovery.Advice.Set. It fails if the
+// place would lose the audit log.
 func (j *job) retain(ctx context.Context, set time.Time, keep time.Duration) (recovery.Leftover, error) {
-	if keep == 0 {
-		return "", nil
-	}
 	archived, err := j.prune(ctx, set, keep)
 	var leftover recovery.Leftover
 	if b, isBucket := j.storage.(bucket); isBucket {
-		leftover = b.missingRule(ctx, dirOf(j.Out), j.entries, len(archived) > 0)
+		leftover = b.missingRule(ctx, dirOf(j.Out), j.entries, keep, len(archived) > 0)
 	}
 	if leftover != "" && len(archived) > 0 {
 		j.Note("expired, but archived and so not deleted: %s. To remove such files, see dsvctl status", strings.Join(archived, ", "))
@@ -31,13 +29,16 @@ func (j *job) retain(ctx context.Context, set time.Time, keep time.Duration) (re
 	if err != nil {
 		leftover = cmp.Or(leftover, recovery.Undeletable)
 	}
+	if leftover == recovery.AuditAges {
+		err = errors.Join(err, fmt.Errorf("%s would lose older parts of the audit log: %s", j.Out, leftover.Remedy()))
+	}
 	return leftover, err
 }
 
 // prune deletes what has expired, and returns the archived files, of which nothing tells whose they are. Ages count from
 // set and not from the present, so neither failing sets nor a clock that jumps can make the last good backups expire.
 func (j *job) prune(ctx context.Context, set time.Time, keep time.Duration) (archived []string, _ error) {
-	if set.IsZero() {
+	if keep == 0 || set.IsZero() {
 		return nil, nil
 	}
 	if set.After(time.Now()) {

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	segmentSuffix = ".dsvaudit"
+	segmentFolderPrefix = "audit-"
+	segmentSuffix       = ".dsvaudit"
 	// recheckDays is within how many days each stored segment is read again.
 	recheckDays = 32
 )
@@ -37,7 +38,7 @@ type segmentFolder struct {
 
 // folderIn returns the folder of a node's segments in a place, which is empty or ends with a slash.
 func folderIn(p storage, place, clusterID string, node dsv.NodeID) segmentFolder {
-	return segmentFolder{p, fmt.Sprintf("%saudit-%.8s-%s/", place, clusterID, node)}
+	return segmentFolder{p, fmt.Sprintf("%s%s%.8s-%s/", place, segmentFolderPrefix, clusterID, node)}
 }
 
 func (f segmentFolder) fileOf(id recovery.SegmentID) string {

@@ -277,6 +277,8 @@ var (
 	NoSpareBackup = define("no-spare-backup", Warning, "operate/backups", noEffect)
 	// BackupsStay means that a backup job cannot get rid of expired backups.
 	BackupsStay = define("backups-stay", Warning, "operate/backups", noEffect)
+	// BackupsLoseAudit means that a bucket's rule archives or deletes parts of the audit log that backups need.
+	BackupsLoseAudit = define("backups-lose-audit", Warning, "operate/backups", noEffect)
 	// TokenExpires means that a token will soon expire. Its findings only count such tokens, and never name them.
 	TokenExpires = define("token-expires", Warning, "guide/access", noEffect)
 	// Practice means that the cluster was restored for practice.

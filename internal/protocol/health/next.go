@@ -124,7 +124,7 @@ func init() {
 	setNextStep("Find out why the backup jobs fail: run journalctl -u 'dsv-backup*' on their machines, or read the CronJob's log. "+
 		"If there are no jobs, set them up.", BackupOld)
 	setNextStep("Give more nodes a place for backups.", NoSpareBackup)
-	setNextStep("Change the bucket or the share as the finding says. Backups go on meanwhile.", BackupsStay)
+	setNextStep("Change the bucket or the share as the finding says. Backups go on meanwhile.", BackupsStay, BackupsLoseAudit)
 	setNextStep("Replace each token with a new one from dsvctl token create, then revoke the old one with dsvctl token revoke ID.", TokenExpires)
 	setNextStep("Wipe this cluster's disks and its Kafka when you have finished practising.", Practice)
 }
