@@ -92,15 +92,17 @@ func callerText(id, name string) string {
 // UserName returns the name of a user, or else the id.
 func UserName(u dsv.RightUser) string { return cmp.Or(u.Name, u.Caller) }
 
-// Verdict says in a few words whether a review can be relied on.
+// Verdict says in a few words whether a review can be relied on. No other verdict contains the words of the good one.
 func Verdict(r dsv.AccessReview) string {
-	word := func(holds bool, word string) string {
-		if holds {
-			return word
-		}
-		return "NOT " + word
+	switch {
+	case r.Complete && r.Verified:
+		return "complete and verified"
+	case r.Complete:
+		return "complete, but NOT verified"
+	case r.Verified:
+		return "verified, but NOT complete"
 	}
-	return word(r.Complete, "complete") + " and " + word(r.Verified, "verified")
+	return "NOT complete and NOT verified"
 }
 
 var (

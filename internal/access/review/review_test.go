@@ -162,6 +162,14 @@ func TestSumShowsWhatANodeLeavesOut(t *testing.T) {
 	}
 }
 
+func TestOnlyAGoodReviewReadsAsOne(t *testing.T) {
+	for _, r := range []dsv.AccessReview{{}, {Complete: true}, {Verified: true}} {
+		if verdict := review.Verdict(r); strings.Contains(verdict, "complete and verified") {
+			t.Errorf("%+v is said to be %q", r, verdict)
+		}
+	}
+}
+
 func TestNamesStayText(t *testing.T) {
 	for name, want := range map[string]string{
 		"=1+1": "'=1+1", "@x": "'@x", "-2": "'-2", " =1": "' =1", "007": "'007", "1e5": "'1e5", "TRUE": "'TRUE", "mar-1": "'mar-1",
