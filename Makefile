@@ -233,7 +233,7 @@ test-readers: ## rendered .env files and templates with the programs they are fo
 	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -vet=off -count=1 -v -run RealReaders ./internal/envfile/dotenv ./internal/ctl/render
 
 .PHONY: test-ui
-test-ui: ## the console in Chromium, on five real nodes (Node.js 26; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
+test-ui: ## the console in Chromium, on five real nodes (Node.js 26, pip, micromamba; root on Debian installs Chromium); LONG=1 lists 10,000 secrets
 	$(if $(LONG),DSV_TEST_LONG=1) tests/interop/ui/run.sh
 
 .PHONY: test-git

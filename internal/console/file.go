@@ -60,6 +60,9 @@ func parseFile(format string, text []byte) ([]byte, error) {
 func readFile(format string, text []byte) ([]variable, []dsv.Fault) {
 	// No .env file begins as a download in JSON or YAML does.
 	content := bytes.TrimSpace(textfile.Decode(text))
+	if format == "smart" {
+		format = cmp.Or(dotenv.DeclaredDialect(content), format)
+	}
 	switch {
 	case format == "json", format == "smart" && bytes.HasPrefix(content, []byte("{")):
 		return readJSON(textfile.Decode(text))

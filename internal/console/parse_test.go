@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,6 +74,13 @@ func TestEachDownloadIsImported(t *testing.T) {
 			written++
 			if got, err := parseValues(t, format, string(file)); got["KEY"] != text {
 				t.Errorf("%s: %q gives %q, %v", format, file, got, err)
+			}
+			if slices.Contains([]string{"smart", "json", "yaml"}, format) {
+				continue
+			}
+			declared := "# dsv-format: " + format + "\n" + string(file)
+			if got, err := parseValues(t, "smart", declared); got["KEY"] != text {
+				t.Errorf("%q gives %q, %v", declared, got, err)
 			}
 		}
 		if written < len(texts)-2 {

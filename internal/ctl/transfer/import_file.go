@@ -42,6 +42,9 @@ func (in *Importer) ReadFile(name string, text []byte) (err error) {
 	}
 	format := secretfile.Format(in.Format)
 	if (format == "" || format == secretfile.Env) && checkEnvSize(name, text) == nil {
+		if dialect := dotenv.DeclaredDialect(textfile.Decode(text)); dialect != "" {
+			return in.readDialect(text, dialect)
+		}
 		if lines, found := shellExport(name, text); found {
 			return in.readDialect(lines, "sh")
 		}

@@ -6,7 +6,20 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lazy"
 )
+
+var declaration = lazy.Regexp(`\A\s*# dsv-format: (compose|docker|dotenv|node|python|systemd)[ \t\r]*\n`)
+
+// DeclaredDialect returns the name of the dialect that the first line of text declares, or "". The console begins a
+// download with that line, because the variables alone do not show whether a quote belongs to its value.
+func DeclaredDialect(text []byte) string {
+	match := declaration().FindSubmatch(text)
+	if match == nil {
+		return ""
+	}
+	return string(match[1])
+}
 
 // Export returns a file in the dialect that has these variables, in the order of their names.
 func (d Dialect) Export(values map[string]dsv.Secret) ([]byte, []dsv.Fault) {

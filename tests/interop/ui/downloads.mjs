@@ -1,4 +1,4 @@
-// Each format of a download is read back by the program that it is for, and by the console's import.
+// Each format of a download is read back by the program that it is for, and by an import that is told no format.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -41,7 +41,7 @@ async function docker(file) {
   const socket = `${dirname(file)}/engine`;
   await once(engine.listen(socket), "listening");
   try {
-    await run("docker", [
+    await run(`${tools}ui-docker/bin/docker`, [
       "--config",
       dirname(file),
       "--host",
@@ -72,10 +72,7 @@ const READERS = {
   YAML: python("yaml.safe_load(open(sys.argv[1], encoding='utf-8'))"),
 };
 
-const lacks = {
-  ".env for docker run": !env.PATH.split(":").some((dir) => existsSync(`${dir}/docker`)),
-  ".env for systemd": !existsSync(SYSTEMD),
-};
+const lacks = (format) => format.endsWith("systemd") && !existsSync(SYSTEMD) && !env.DSV_TEST_STRICT;
 
 test("downloads", async (t) => {
   const dir = mkdtempSync(`${tmpdir()}/dsv-download-`);
@@ -87,7 +84,7 @@ test("downloads", async (t) => {
   const page = await signedIn(t, "import");
 
   for (const [format, read] of Object.entries(READERS)) {
-    await t.test(format, { skip: lacks[format] && "its program is not installed" }, async () => {
+    await t.test(format, { skip: lacks(format) && "its program is not installed" }, async () => {
       await visit(page, "secrets?namespace=files");
       await see(page, /^5 secrets$/);
       await page.getByLabel("Select all").check();
@@ -106,7 +103,6 @@ test("downloads", async (t) => {
       assert.deepEqual(got, expected);
 
       await visit(page, "import?namespace=files");
-      await page.getByLabel("Format").selectOption(format);
       await type(page, "Content", readFileSync(file, "utf8"));
       await click(page, "Preview");
       await button(page, "Done").waitFor();
@@ -121,4 +117,18 @@ test("downloads", async (t) => {
   await click(page, "Preview");
   await see(page, /Line 2: .*Line 4: .*Line 5: /s);
   await inspect(page, "import-faults");
+});
+
+test("a pasted download that has lost a carriage return is refused", async (t) => {
+  await put("crlf", { INI: "a=1\r\nb=2" });
+  const page = await signedIn(t, "secrets?namespace=crlf");
+  await see(page, /^1 secret$/);
+  await page.getByLabel("Select all").check();
+  await click(page, "Download");
+  await page.getByLabel("Format").selectOption(".env for systemd");
+  const [download] = await Promise.all([page.waitForEvent("download"), click(page, "Download 1 secret")]);
+  await visit(page, "import?namespace=crlf");
+  await type(page, "Content", readFileSync(await download.path(), "utf8"));
+  await click(page, "Preview");
+  await see(page, "a carriage return, which the paste has lost");
 });

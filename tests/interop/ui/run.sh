@@ -1,7 +1,8 @@
 #!/bin/sh
 # Checks the types and the format of the console, and drives it in Chromium. Arguments go to node, such as
 # --test-name-pattern=audit. "format" alone formats the sources. Screenshots are left in .build/ui/screenshots.
-# It needs Node.js 26 with npm, and pip. CHROMIUM names the browser; root on Debian installs a missing one.
+# It needs Node.js 26 with npm, Python 3.15 with pip, and micromamba.
+# CHROMIUM names the browser; root on Debian installs a missing one.
 set -eu
 cd "$(dirname "$0")/../../.."
 . tests/interop/ui/tools.sh
@@ -18,7 +19,5 @@ format --check
 "$tools/node_modules/.bin/tsc" --project tests/interop/ui
 
 use_chromium
-tools=$PWD/.build
-# shellcheck disable=SC2046
-once ui-python pip install --quiet --target "$tools/ui-python" $(tests/kit/pinned.sh pip python-dotenv pyyaml)
+use_readers
 exec go run ./tests/interop/ui node --test-reporter=spec "$@" tests/interop/ui/all.mjs

@@ -44,12 +44,19 @@ export async function selectByLabels(text, names, signal) {
   return selected;
 }
 
+/** A download has this line if it needs its exact bytes. A field for text turns each carriage return into LF. */
+export const CARRIAGE_RETURN_NOTE = "# A value has a carriage return, which a paste would lose.\n";
+
 /**
  * Returns the values of a file by name.
  * @param {string} namespace is where the values are to go @param {string} text @param {AbortSignal} [signal]
  */
 export async function parseFile(namespace, text, signal, dialect = "smart") {
   refuseProtected(namespace);
+  if (text.includes(CARRIAGE_RETURN_NOTE) && !text.includes("\r"))
+    throw new Error(
+      "A value of this download has a carriage return, which the paste has lost. Use dsvctl secret import.",
+    );
   /** @type {{variables: {key: string, value?: string}[]}} */
   const { variables } = await request(`/ui/parse/file.${dialect}`, { body: new Blob([text]), signal });
   const values = new Map();

@@ -5,6 +5,7 @@ import { Problem, request } from "../lib/api.js";
 import { div, fill, h } from "../lib/dom.js";
 import { closeDialog, dialogActions, field, form, openDialog, select, submit } from "../lib/forms.js";
 import { secretsThrough } from "../lib/layers.js";
+import { CARRIAGE_RETURN_NOTE } from "../lib/parse.js";
 import { namespaceURL } from "../lib/secrets.js";
 import { plural, showName, someOf } from "../lib/text.js";
 import { muted, notice, toast } from "../lib/widgets.js";
@@ -87,7 +88,7 @@ async function render(namespace, keys, { dialect, extension }, signal) {
       body: { text },
       signal,
     });
-    if (!isDocument) return rendered;
+    if (!isDocument) return notesForImport(rendered, dialect) + rendered;
     return rendered.replace(/^( *)"?K(\d+)"?:/gm, (_, indent, index) => `${indent}${JSON.stringify(keys[index])}:`);
   } catch (error) {
     if (!(error instanceof Problem) || error.faults.length === 0) throw error;
@@ -98,6 +99,12 @@ async function render(namespace, keys, { dialect, extension }, signal) {
     });
     throw new Error(`Nothing was downloaded. ${someOf(faults, 1)}.`);
   }
+}
+
+/** Returns the comments without which an import would store other values. @param {string} rendered @param {string} dialect */
+function notesForImport(rendered, dialect) {
+  const declaration = dialect === "smart" ? "" : `# dsv-format: ${dialect}\n`;
+  return rendered.includes("\r") ? declaration + CARRIAGE_RETURN_NOTE : declaration;
 }
 
 /** @param {string} name @param {string} text */

@@ -49,7 +49,7 @@ export function importPage({ query: { namespace: here = "" }, signal }) {
     preview,
     div("fields", field("Namespace", target), field("Format", format)),
     content,
-    muted("Programs read quotes differently. If the file was written or downloaded for one, choose it as the format."),
+    muted("Programs read quotes differently. If the file was written for one, choose it. A download names its own."),
     div("actions", submit("Preview"), button("Discard", discard)),
   );
   return [
