@@ -154,11 +154,20 @@ async function untilWhoami(as, holds) {
 
 const untilRefused = (as) => untilWhoami(as, (answer) => answer.status() === 401);
 
-async function endSession(page) {
-  await settled(page);
+async function revokeSession(page) {
   const child = await page.evaluate(() => sessionStorage["dsv.session"]);
   await api.post(`${nodes[0]}/v1/token/revoke`, { headers: { Authorization: `Bearer ${child}` } });
   await untilRefused(child);
+}
+
+/** Ends the session and presses a button, even if a request in the background has brought up the sign-in first. */
+async function pressAfterEnd(target, end = revokeSession) {
+  const page = target.page();
+  await target.waitFor();
+  await settled(page);
+  const element = await target.elementHandle();
+  await end(page);
+  await element.evaluate((button) => button.click());
 }
 
 async function signInAgain(page, as) {
@@ -183,8 +192,7 @@ async function cutAnswer(page) {
 test("a session ends in each dialog, and the save goes on after the sign-in", async (t) => {
   const page = await signedIn(t, "import");
   await eachWay(page, "ended", async (last) => {
-    await endSession(page);
-    await last.click();
+    await pressAfterEnd(last);
     await see(page, "Your session has ended");
     assert.equal(await page.locator("#app :visible").count(), 0);
     await signInAgain(page, token);
@@ -193,8 +201,7 @@ test("a session ends in each dialog, and the save goes on after the sign-in", as
   await show(page, "secrets?namespace=ended/list");
   await page.getByLabel("Select all").check();
   await click(page, "Download");
-  await endSession(page);
-  await click(page, "Download 1 secret");
+  await pressAfterEnd(button(page, "Download 1 secret"));
   await Promise.all([page.waitForEvent("download"), signInAgain(page, token)]);
 });
 
@@ -208,9 +215,10 @@ test("a new token of the same name keeps the drafts, and another person neither 
   await click(page, "Add row");
   await type(page, "New key", "ROW");
   await type(page, "New value", "kept");
-  ctl("token revoke twice");
-  await untilRefused(first);
-  await click(page, "Review and save");
+  await pressAfterEnd(button(page, "Review and save"), async () => {
+    ctl("token revoke twice");
+    await untilRefused(first);
+  });
   await signInAgain(page, token);
   await see(page, "twice has unsaved changes in this tab");
   assert.equal(await page.locator("#app :visible").count(), 0);
@@ -224,8 +232,7 @@ test("a new token of the same name keeps the drafts, and another person neither 
   assert.equal(await page.getByLabel("Content").inputValue(), "PASTED=kept");
   assert.doesNotMatch(await page.evaluate(() => JSON.stringify([sessionStorage, localStorage])), /kept/);
 
-  await endSession(page);
-  await click(page, "Preview");
+  await pressAfterEnd(button(page, "Preview"));
   await signInAgain(page, token);
   await click(page, "Discard them and go on");
   await see(page.locator(".account"), "everyday");
@@ -243,8 +250,7 @@ test("a sign-in through the provider, or with a new link of dsvctl ui, does not 
   await type(dialog(page), "Key", "SHOWN_ONCE");
   await click(page, "Generate");
   const generated = await dialog(page).getByLabel("Value", { exact: true }).inputValue();
-  await endSession(page);
-  await click(page, "Create");
+  await pressAfterEnd(button(page, "Create"));
   await see(page, "Your unsaved changes stay");
   await inspect(page, "sign-in-again", false);
   await click(page, "Continue with 127.0.0.1");
@@ -255,10 +261,9 @@ test("a sign-in through the provider, or with a new link of dsvctl ui, does not 
   const relayed = await open(t, await relay.nextLink());
   await see(relayed, "Sign out");
   async function renew(last) {
-    await relayed.evaluate(() =>
-      fetch("/session", { method: "DELETE", headers: { Authorization: `Bearer ${sessionStorage["dsv.session"]}` } }),
-    );
-    await last.click();
+    const signOut = () =>
+      fetch("/session", { method: "DELETE", headers: { Authorization: `Bearer ${sessionStorage["dsv.session"]}` } });
+    await pressAfterEnd(last, () => relayed.evaluate(signOut));
     await see(relayed, "Your session has ended");
     relay.child.stdin.write("\n");
     const tab = await relayed.context().newPage();
@@ -321,13 +326,15 @@ test("somebody else writes during each kind of save", async (t) => {
 test("a note or one field does not put an old password back", async (t) => {
   await put("partial", { KEY: '{"host":"a","password":"one"}' }, { json: true });
   const page = await signedIn(t, "import");
-  for (const [label, password, expected] of [
-    ["Note (not secret)", "two", '{"host":"a","password":"two"}'],
-    ["Field value", "three", '{"host":"typed","password":"three"}'],
+  for (const [label, typed, password, json, expected] of [
+    ["Note (not secret)", "typed", "two", true, '{"host":"a","password":"two"}'],
+    ["Field value", "b", "three", true, '{"host":"b","password":"three"}'],
+    ["Field value", "c", "four", false, '{"host":"c","password":"four"}'],
   ]) {
     await edit(page, "partial");
-    await dialog(page).getByLabel(label).first().fill("typed");
-    await put("partial", { KEY: `{"host":"a","password":"${password}"}` }, { json: true });
+    await dialog(page).getByLabel(label).first().fill(typed);
+    const theirs = { ...JSON.parse(await text("partial", "KEY")), password };
+    await put("partial", { KEY: JSON.stringify(theirs) }, { json });
     await click(page, "Save");
     await see(page, /Somebody has stored version \d meanwhile/);
     await click(page, "Save 1 change");
@@ -345,6 +352,24 @@ test("each way warns before a limit of the secret destroys its value", async (t)
     const last = await WAYS[name].begin(page, ns);
     if (name === "edit") await click(page, last);
     await see(page, "A limit keeps 1 version of a secret, and a write destroys older ones");
+    assert.equal(await text(ns, "KEY"), "old");
+    await click(page, "Save 1 change");
+    await see(page, "Stored version 2");
+  }
+});
+
+test("without the history right, each way says that it cannot see such a limit", async (t) => {
+  const page = await signedIn(
+    t,
+    "import",
+    ctl("token create --name hasty --prefix unseen --verb read,list,update,create"),
+  );
+  for (const name of ["list", "edit", "import"]) {
+    const ns = `unseen/${name}`;
+    await put(ns, { KEY: "old" }, { metadata: { max_versions: 1 } });
+    const last = await WAYS[name].begin(page, ns);
+    if (name === "edit") await click(page, last);
+    await see(page, "It is not known whether a limit of the secret makes this write destroy an old value");
     assert.equal(await text(ns, "KEY"), "old");
     await click(page, "Save 1 change");
     await see(page, "Stored version 2");
@@ -378,6 +403,30 @@ test("no value ends up in a name", async (t) => {
   await click(page, "Create");
   await see(page, "Stored version 1");
   assert.equal(await text("split", "WHOLE"), "named");
+});
+
+test("a colon in a new key does not send its value to another namespace", async (t) => {
+  const page = await signedIn(t, "import");
+  for (const [namespace, key] of [
+    ["colon:prod", "LEVEL"],
+    ["colon", "Logging:Level"],
+  ]) {
+    await show(page, "secrets");
+    await click(page, "New secret");
+    await type(dialog(page), "Namespace", namespace);
+    await type(dialog(page), "Key", key);
+    await type(dialog(page), "Value", "typed");
+    await click(page, "Create");
+    await see(page, "The two fields name different secrets");
+    await click(page, "Cancel");
+  }
+  await click(page, "New secret");
+  await type(dialog(page), "Namespace", "colon");
+  await type(dialog(page), "Key", "colon:Logging%3ALevel");
+  await type(dialog(page), "Value", "typed");
+  await click(page, "Create");
+  await button(page, "Reveal").waitFor();
+  assert.equal(await text("colon", "Logging%3ALevel"), "typed");
 });
 
 test("a save leaves a long list unfolded, and a new right shows without a reload", async (t) => {

@@ -157,6 +157,7 @@ test("a delete does not hit a secret that was moved to the name", async (t) => {
   await put("swapped", { KEY: "first", OTHER: "theirs" });
   const page = await signedIn(t, "secret?namespace=swapped&key=KEY");
   await click(page, "Delete");
+  await page.getByRole("dialog").waitFor();
   ctl("secret purge swapped:KEY --yes");
   ctl("secret move swapped:OTHER KEY --yes");
   await page.getByRole("dialog").getByRole("button", { name: "Delete", exact: true }).click();

@@ -129,6 +129,8 @@ test("a new secret names the layers' value that it overrides before it is stored
   await visit(page, "compare?around=bakery");
   await see(row(page, "SUGAR"), "from bakery/base, shared by bakery/dev, bakery/prod");
   assert.deepEqual(await page.locator("th a").allTextContents(), ["bakery/dev", "bakery/prod"]);
+  await visit(page, "secret?namespace=bakery/prod&key=SUGAR");
+  await see(page, "takes that of bakery/base");
   await visit(page, "history?namespace=bakery/prod");
   await see(page, "Inherits from bakery/base");
 });

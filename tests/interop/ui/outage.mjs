@@ -61,18 +61,15 @@ test("a node is killed meanwhile, and comes back", async (t) => {
 test("a repair shows its progress", async (t) => {
   const page = await signedIn(t, "access");
   // A real repair of this size can end between two polls, so the node's answer is edited.
-  await page.route(
-    "**/v1/cluster",
-    async (route) => {
-      const json = await (await route.fetch()).json();
-      Object.assign(
-        json.members.find((member) => member.node === "n3"),
-        { shards: 300, holes: 900 },
-      );
-      await route.fulfill({ json });
-    },
-    { times: 1 },
-  );
+  await page.route("**/v1/cluster", async (route) => {
+    const json = await (await route.fetch()).json();
+    Object.assign(
+      json.members.find((member) => member.node === "n3"),
+      { shards: 300, holes: 900 },
+    );
+    await route.fulfill({ json });
+  });
   await visit(page, "cluster");
   assert.equal(await page.getByLabel("Repair of n3").evaluate((bar) => bar.position), 0.25);
+  await page.unrouteAll({ behavior: "wait" });
 });

@@ -109,16 +109,19 @@ export class Change {
     return this.edit.op === (isLive(secret) ? "undelete" : "delete");
   }
 
-  /** Reports whether only the edited fields need to go into a secret. @param {Base} [secret] */
-  #mergesInto(secret) {
+  /**
+   * Reports whether only the edited fields need to go into a secret. Its writer may have stored the object as a text.
+   * @param {Base} [secret]
+   */
+  mergesInto(secret) {
     const { original, edit } = this;
-    const hasFields = original?.json && secret?.json && splitFields(textOf(edit)) !== null;
-    return hasFields && !edit.force && secret.value !== original.value;
+    const areObjects = [original, edit, secret].every((version) => splitFields(textOf(version)) !== null);
+    return areObjects && (original?.json || edit.json) && !edit.force && secret?.value !== original?.value;
   }
 
   /** @param {Base} [secret] */
   #valueOver(secret) {
-    if (!this.#mergesInto(secret)) return this.edit.value ?? secret?.value;
+    if (!this.mergesInto(secret)) return this.edit.value ?? secret?.value;
     return encodeValue(mergeFields(textOf(this.original), textOf(this.edit), textOf(secret)));
   }
 
@@ -137,7 +140,7 @@ export class Change {
 
     if (edit.value === undefined) return false;
     if (theirs.value === undefined) return true; // A new label cannot be told from another secret of the same name.
-    if (!this.#mergesInto(theirs)) return clash(edit.value, base?.value, theirs.value);
+    if (!this.mergesInto(theirs)) return clash(edit.value, base?.value, theirs.value);
     const edited = changedFields(textOf(original), textOf(edit));
     const differing = changedFields(textOf(edit), textOf(theirs));
     return changedFields(textOf(base), textOf(theirs)).some(

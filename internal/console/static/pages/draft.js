@@ -107,7 +107,8 @@ export class TypedChange extends Change {
       await this.splitKey();
       if (this.keyInput.value.includes("=")) throw new Error("The key has changed meanwhile. Save again.");
       const path = readPath(showAlone(namespace), this.keyInput.value);
-      if (path.namespace !== namespace) throw new Error("This name is in another namespace. Use New secret for it.");
+      if (path.namespace !== namespace)
+        throw new Error("This name is in another namespace. Use New secret for it, or write a : in a key as %3A.");
       this.moveTo(path);
       if (!this.key) throw new Error("The key is empty.");
     }

@@ -72,6 +72,11 @@ export async function openCreator(namespace, key = "", done = (path) => go("secr
     await change.splitKey();
     const path = readPath(namespaceBox.value, keyBox.value);
     if (!path.namespace || keyBox.value.includes("=")) throw new Error("Enter a namespace, such as shop/prod.");
+    const parts = [readPath(namespaceBox.value), readPath("", keyBox.value)];
+    const contradicts = (/** @type {Path} */ { namespace, key }) =>
+      (namespace && namespace !== path.namespace) || (key && key !== path.key);
+    if (parts.some(contradicts))
+      throw new Error("The two fields name different secrets. Clear one, or write a : that belongs to a name as %3A.");
     namespaceBox.value = asTyped(path.namespace);
     keyBox.value = asTyped(path.key);
     change.moveTo(path);

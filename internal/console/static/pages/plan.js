@@ -119,7 +119,9 @@ function meanwhileWarning({ original, base }) {
 /** @param {Change} change @param {Operation} operation @param {Limits} inherited are those of the namespace */
 async function valueWarnings(change, { json }, inherited) {
   const { base, latest = base } = change;
-  const limits = (latest && (await ownLimits(change))) ?? inherited;
+  const own = latest && (await ownLimits(change));
+  const limits = own ?? inherited;
+  const mayDestroyUnseen = Boolean(latest?.version) && !own && !inherited.no_destroy;
   const isFull = (latest?.version ?? 0) >= (limits.max_versions ?? 0);
   const unexpected = {
     ...limits,
@@ -130,6 +132,8 @@ async function valueWarnings(change, { json }, inherited) {
     rotationNote(latest ?? {}),
     base?.json && !json && "Drops its fields, since the new value is no JSON object.",
     ...limitNotes(unexpected),
+    mayDestroyUnseen &&
+      "It is not known whether a limit of the secret makes this write destroy an old value. That needs the history right.",
   ];
 }
 

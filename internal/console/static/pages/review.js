@@ -186,10 +186,11 @@ function conflictView(change, settle, signal) {
 }
 
 /** @param {Change} change */
-function conflictText({ base, conflict: { theirs } = {} }) {
+function conflictText(change) {
+  const { base, conflict: { theirs } = {} } = change;
   if (!theirs || (isLive(base) && !isLive(theirs))) return "This secret was deleted or moved, or has expired.";
   if (!base) return `This key exists already, at version ${theirs.version}.`;
-  const merge = base.json && theirs.json ? " Your change replaces only the fields that you have edited." : "";
+  const merge = change.mergesInto(theirs) ? " Your change replaces only the fields that you have edited." : "";
   return `This secret was changed by somebody else meanwhile, and is at version ${theirs.version}.${merge}`;
 }
 

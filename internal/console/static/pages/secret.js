@@ -56,7 +56,8 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
     const { name, history, absence } = await describe(path, signal);
     if (!name) {
       const create = may("create", namespace, key) && button("Create it", () => openCreator(namespace, key), "primary");
-      return [heading(showName(key), parent), div("card", emptyState("No such secret", absenceText(absence), create))];
+      const absent = emptyState("No such secret", absenceText(absence), create);
+      return [heading(showName(key), parent), deferred(() => inheritance(path, signal)), div("card", absent)];
     }
     return [
       heading(showName(key), parent, actions(name, signal)),
@@ -80,6 +81,13 @@ export function secretPage({ query: { namespace = "", key = "" }, signal }) {
 function absenceText(absence) {
   if (!absence?.gone) return "It was never stored, or was purged.";
   return absence.movedTo ? `It was moved to ${showName(absence.movedTo)}.` : `It was ${absence.gone}.`;
+}
+
+/** Names the layer that gives an environment the value which it lacks itself. @param {Path} path @param {AbortSignal} signal */
+async function inheritance({ namespace, key }, signal) {
+  const layer = (await effectOf(namespace, "put", [key], signal)).override(key)?.layer;
+  const source = layer && link(showName(layer), "secret", { namespace: layer, key });
+  return source && notice("warn", "This environment has no value of its own, and takes that of ", source, ".");
 }
 
 /**

@@ -60,7 +60,8 @@ export function secretsPage({ query: { namespace = "", search = "" }, signal }) 
   const scope = div("stack");
   let content;
   if (search) {
-    const nothing = () => emptyState("Nothing found", "The search covers names and labels, and never values.");
+    const coverage = "The search covers names and labels, and never values. An inherited secret is found in its layer.";
+    const nothing = () => emptyState("Nothing found", coverage);
     showLeftOut(scope, { below: true }, signal);
     content = secretList("", () => searchAll(namespaces, search, signal), nothing, signal);
   } else if (isProtected(namespace)) {
