@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// clockSkew is how far the log's clock may be ahead of a node's.
+// clockSkew is how far the log's clock may be from a node's.
 const clockSkew = 10 * time.Second
 
 // bindingVersion is a binding between two of its changes. Its times are in microseconds.

@@ -100,6 +100,22 @@ func TestPeriods(t *testing.T) {
 	expect(t, l.review(dsv.ReviewQuery{Verbs: []string{"update"}}, nil))
 }
 
+func TestAUseCountsThatANodeDatesJustOutsideOfItsTokensLife(t *testing.T) {
+	l := newLog()
+	l.role(2, "1", "shop/dev")
+	l.token(3, "job", "1", 0)
+	l.role(4, "1", "shop/prod")
+	l.set(5, auth.TokenType, "job", nil)
+	_, rights := l.review(dsv.ReviewQuery{Target: "shop"}, nil).Question(true)
+	if len(rights) != 2 {
+		t.Fatalf("the rights are %v", rights)
+	}
+	dev, prod := rights[0].Period, rights[1].Period
+	if dev.From >= day(3).UnixMicro() || dev.Until != day(4).UnixMicro() || prod.From != dev.Until || prod.Until <= day(5).UnixMicro() {
+		t.Errorf("the periods are %v and %v", dev, prod)
+	}
+}
+
 func TestLayerCountsWhileItIsInherited(t *testing.T) {
 	l := newLog()
 	l.role(2, "1", "shop/base")

@@ -24,6 +24,7 @@ func (r *Review) Question(use bool) (dsv.AuditFilter, []*auditpb.Right) {
 		f.Operation = dsv.AuditLogin
 	}
 	bindings := bindingVersionsOf(r.history)
+	ends := r.endsOfTokens()
 	return f, lists.Map(r.rights, func(right *right) *auditpb.Right {
 		verbs, _ := auth.ParseVerbs(right.Verbs) // They come from a Verb.
 		from, until := r.periodOf(right)
@@ -39,9 +40,34 @@ func (r *Review) Question(use bool) (dsv.AuditFilter, []*auditpb.Right) {
 			bindings.addLogins(asked, right.ID)
 		default:
 			asked.Holder = right.Kind + ":" + right.ID
+			ends.allowForSkew(right.ID, asked.Period)
 		}
 		return asked
 	})
+}
+
+// tokenEnds has the log times at which each token was created and revoked, by its id.
+type tokenEnds map[string][]int64
+
+func (r *Review) endsOfTokens() tokenEnds {
+	ends := tokenEnds{}
+	for _, c := range r.history.Changes {
+		if c.GetType() == auth.TokenType && (len(c.GetBefore()) == 0 || len(c.GetAfter()) == 0) {
+			ends[c.GetItem()] = append(ends[c.GetItem()], c.GetAtUs())
+		}
+	}
+	return ends
+}
+
+// allowForSkew widens a period that begins or ends with its token. A use has a node's time, so a token that is used at
+// once could otherwise seem unused. No other right can explain a use outside of the token's life.
+func (ends tokenEnds) allowForSkew(id string, p *auditpb.Period) {
+	if slices.Contains(ends[id], p.From) {
+		p.From -= clockSkew.Microseconds()
+	}
+	if slices.Contains(ends[id], p.Until) {
+		p.Until += clockSkew.Microseconds()
+	}
 }
 
 // periodOf returns the part of a right's period that the review is about.
