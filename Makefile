@@ -338,6 +338,10 @@ bench-end-to-end: ## reads, writes and dsvctl run, in turn with the ordinary mod
 bench-tenants: ## 5,000 tenants with a namespace each, and as keys of one: docs/guide/tenants.md
 	go test -vet=off -run '^$$' -bench . -benchtime 1x ./tests/bench/tenants
 
+.PHONY: bench-watch
+bench-watch: ## 1,000 watchers of 10,000 secrets, for each kind of watch: docs/design/performance.md
+	go test -vet=off -run '^$$' -bench . -benchtime 3x ./tests/bench/watch $(BENCHFLAGS)
+
 .PHONY: bench-rotation
 bench-rotation: ## a pass of dsvctl rotate over 1,000 random values, of which none is due
 	go test -vet=off -run '^$$' -bench . -benchtime 10x ./tests/interop/rotation

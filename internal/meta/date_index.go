@@ -63,6 +63,29 @@ func NextExpiry(tx store.Txn, p dsv.Partition, ns dsv.Namespace, after int64) (i
 	return expiryOfKey(rows[0].Key)
 }
 
+// ExpiredKeys returns the secrets of a namespace that expire after one instant, and by another.
+func ExpiredKeys(tx store.Txn, p dsv.Partition, ns dsv.Namespace, after, by int64) (keys []dsv.Key, err error) {
+	first := expiryKey(p, dsv.Path{NS: ns}, after+1)
+	err = store.Walk(tx, expiryPrefix(p, ns), store.Page{From: first, Limit: store.PageRows}, func(it store.Row) (bool, error) {
+		expires, err := expiryOfKey(it.Key)
+		if err != nil || expires > by {
+			return false, err
+		}
+		key, err := dsv.ParseKey(string(it.Key[len(first):]))
+		if err != nil {
+			return false, corrupt(it.Key, err)
+		}
+		keys = append(keys, key)
+		return true, nil
+	})
+	return keys, err
+}
+
+// NextExpiringNamespace is NextNamespace for those in which a secret has an expiry, past or future.
+func NextExpiringNamespace(tx store.Txn, p dsv.Partition, prefix, after string) (dsv.Namespace, error) {
+	return nextNamespace(tx, p, kindExpiry, prefix, after)
+}
+
 // EachExpiry calls visit with the expiry, past or future, of each secret of a partition that has one and is not deleted.
 func EachExpiry(tx store.Txn, p dsv.Partition, visit func(expires int64)) error {
 	return store.Scan(tx, rowKey(p, kindExpiry, 0), func(it store.Row) error {

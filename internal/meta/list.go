@@ -1,6 +1,10 @@
 package meta
 
 import (
+	"bytes"
+	"slices"
+	"strings"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -65,7 +69,6 @@ func (q ListQuery) selects(row *metapb.SecretRow) bool {
 // List returns the secrets that q selects, in byte order of their keys. more means that another page follows: call List
 // again with After set to the last key.
 func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool, err error) {
-	base := secretPrefix(p, q.NS, len(q.Prefix))
 	page := store.Page{Limit: store.PageRows}
 	if q.Limit > 0 {
 		page.Limit = min(q.Limit+1, store.PageRows)
@@ -73,12 +76,42 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if q.After != "" {
 		page.After = append(secretPrefix(p, q.NS, len(q.After)), q.After...)
 	}
+	return listRows(tx, p, q, func(visit func(store.Row) (bool, error)) error {
+		return store.Walk(tx, append(secretPrefix(p, q.NS, len(q.Prefix)), q.Prefix...), page, visit)
+	})
+}
+
+// ListAmong is List without a scan: it looks only at the given keys, which it reorders. It ignores q.Prefix and q.After.
+func ListAmong(tx store.Txn, p dsv.Partition, q ListQuery, keys []dsv.Key) (names []Listed, more bool, err error) {
+	slices.SortFunc(keys, func(a, b dsv.Key) int { return strings.Compare(a.String(), b.String()) })
+	return listRows(tx, p, q, func(visit func(store.Row) (bool, error)) (err error) {
+		for _, key := range slices.Compact(keys) {
+			it := store.Row{Key: secretKey(p, dsv.Path{NS: q.NS, Key: key})}
+			if it.Value, err = store.Value(tx, it.Key); err != nil {
+				return err
+			}
+			if it.Value == nil {
+				continue
+			}
+			if wanted, err := visit(it); err != nil || !wanted {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// listRows returns the secrets that q selects among the rows that walk visits, as store.Walk does.
+func listRows(
+	tx store.Txn, p dsv.Partition, q ListQuery, walk func(visit func(store.Row) (bool, error)) error,
+) (names []Listed, more bool, err error) {
+	base := secretPrefix(p, q.NS, 0)
 	exposed, err := exposuresOf(tx, p)
 	if err != nil {
 		return nil, false, err
 	}
 	labelBytes := 0
-	err = store.Walk(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
+	err = walk(func(it store.Row) (bool, error) {
 		row, err := unmarshal[metapb.SecretRow](it)
 		if err != nil {
 			return false, err
@@ -119,19 +152,39 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	return names, more, err
 }
 
+// LastChangeUpTo returns the highest offset, up to a given one, at which a secret of a namespace has its newest change,
+// or -1. It scans the namespace.
+func LastChangeUpTo(tx store.Txn, p dsv.Partition, ns dsv.Namespace, offset int64) (int64, error) {
+	last := int64(-1)
+	err := store.Scan(tx, secretPrefix(p, ns, 0), func(it store.Row) error {
+		row, err := unmarshal[metapb.SecretRow](it)
+		if changed := row.GetChangedOffset(); changed <= offset {
+			last = max(last, changed)
+		}
+		return err
+	})
+	return last, err
+}
+
 // NextNamespace returns the first namespace of a partition that has ever had a secret, begins with
 // prefix and is greater than after; the zero one if there is none.
 func NextNamespace(tx store.Txn, p dsv.Partition, prefix, after string) (dsv.Namespace, error) {
-	key := func(text string) []byte { return append(rowKey(p, kindSecret, len(text)), text...) }
+	return nextNamespace(tx, p, kindSecret, prefix, after)
+}
+
+// nextNamespace is NextNamespace for a kind of rows whose keys begin with a namespace and a zero byte.
+func nextNamespace(tx store.Txn, p dsv.Partition, kind byte, prefix, after string) (dsv.Namespace, error) {
+	key := func(text string) []byte { return append(rowKey(p, kind, len(text)), text...) }
 	rows, _, err := tx.Scan(key(prefix), store.Page{From: key(after + "\x01"), Limit: 1})
 	if err != nil || len(rows) == 0 {
 		return dsv.Namespace{}, err
 	}
-	path, ok := pathOf(rows[0].Key[prefixLen:])
-	if !ok {
-		err = corrupt(rows[0].Key, "not a secret")
+	name, _, found := bytes.Cut(rows[0].Key[prefixLen:], []byte{0})
+	ns, err := dsv.ParseNamespace(string(name))
+	if err != nil || !found {
+		return dsv.Namespace{}, corrupt(rows[0].Key, "not a secret")
 	}
-	return path.NS, err
+	return ns, nil
 }
 
 // Versions returns one page of at most limit versions of a partition, in key order, including old and destroyed ones.

@@ -8,12 +8,16 @@ import (
 	"runtime/metrics"
 	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
 // tuneRuntime fits Go's runtime to what the node does until ctx ends, unless GOGC or GOMAXPROCS are set. While filling
 // reports that the node fills an empty disk, half of the processors are left to the other programs of the machine.
 func tuneRuntime(ctx context.Context, filling func() bool) {
+	// Unless GOMEMLIMIT is set, the heap's headroom ends at nine tenths of the unit's or container's limit.
+	_, _ = memlimit.Set() // It fails where there are no control groups, and so no such limit.
 	procs := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(procs)
 	percent := 0
@@ -41,9 +45,9 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 // caches fill, or by a quarter if that is more.
 func gcPercent(live uint64) int {
 	const (
-		heapGoal    = 128 << 20
+		heapGoal    = 176 << 20
 		minHeadroom = 32 << 20
-		maxHeadroom = 48 << 20
+		maxHeadroom = 96 << 20
 	)
 	headroom := min(max(heapGoal-min(live, heapGoal), minHeadroom), maxHeadroom)
 	percent := int(100 * headroom / (1 + live))

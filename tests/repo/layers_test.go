@@ -134,6 +134,7 @@ var rules = []rule{
 var owners = map[string][]string{
 	"filippo.io/bigmod":                            {"internal/access/jwt"},
 	"filippo.io/nistec":                            {"internal/access/jwt"},
+	"github.com/KimMachineGun/automemlimit":        {"internal/node"},
 	"github.com/agnivade/levenshtein":              {"internal/ctl/lookup"},
 	"github.com/dgraph-io/badger":                  {"internal/store/badger"},
 	"github.com/go-chi/chi":                        {"internal/node/api"},

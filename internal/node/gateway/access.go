@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
@@ -237,7 +238,7 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 		return nil, err
 	}
 	protected := au.partitions.Protected()
-	if caller.HasRightsOf(s.Caller) && slices.Equal(protected, s.Protected) {
+	if s.hasRights(caller, protected) {
 		return s, nil
 	}
 	current := *s
@@ -247,6 +248,23 @@ func (au *Authenticator) reauthorize(ctx context.Context, s *Session, a Access) 
 		return &current, nil
 	}
 	return nil, current.Authorize(a)
+}
+
+// isCurrent reports whether reauthorize would return s itself, as far as this node can tell without a wait.
+func (au *Authenticator) isCurrent(s *Session) bool {
+	var caller *auth.Caller
+	var err error
+	if chain := s.Signer.Chain; chain != nil {
+		caller, err = au.loginService.Recheck(chain)
+	} else {
+		caller, err = au.partitions.Tokens().Authenticate(s.Signer, time.Now().UnixMicro())
+	}
+	return err == nil && s.hasRights(caller, au.partitions.Protected())
+}
+
+// hasRights reports whether the session has the rights that its caller has now.
+func (s *Session) hasRights(current *auth.Caller, protected dsv.Protected) bool {
+	return current.HasRightsOf(s.Caller) && slices.Equal(protected, s.Protected)
 }
 
 // Command is an admin's request to one node. It is signed for that node's store and for one

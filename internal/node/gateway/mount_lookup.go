@@ -21,10 +21,10 @@ const (
 	mountBytes = 2 << 10
 )
 
-// cachedMount is an answer of AppliedMount. It holds until the next log record of its partition.
+// cachedMount is an answer of AppliedMount. It holds until the next change of a mount in its partition.
 type cachedMount struct {
-	applied int64
-	mount   dsv.Mount
+	lastChange int64
+	mount      dsv.Mount
 }
 
 // InMount describes the use of a mount, for which any right to a secret in it is enough.
@@ -65,15 +65,42 @@ func (t *MountTable) mountPartition(ns dsv.Namespace) dsv.Partition {
 // It authorizes nobody, and asks no other node.
 func (t *MountTable) AppliedMount(ns dsv.Namespace) (dsv.Mount, error) {
 	p := t.mountPartition(ns)
-	applied := t.partitions.Applied(p) // This comes first, so that the snapshot is at least as new.
-	if cached, ok := t.cache.Peek(ns); ok && cached.applied == applied {
+	lastChange := t.notifier.LastMountChange(p) // This comes first, so that the snapshot is at least as new.
+	if cached, ok := t.cache.Peek(ns); ok && cached.lastChange == lastChange {
 		return cached.mount, nil
 	}
 	row, err := replica.Read(t.db, func(tx store.Txn) (*metapb.Mount, error) { return meta.EnabledMountOf(tx, p, ns) })
 	if err == nil {
-		t.cache.Add(ns, cachedMount{applied, mountOf(row)})
+		t.cache.Add(ns, cachedMount{lastChange, mountOf(row)})
 	}
 	return mountOf(row), err
+}
+
+// MountBeside returns an enabled mount below the first segment of a namespace that lies in none, as far as this node
+// knows. It names only a mount in which the caller has a right, and otherwise returns "".
+func (t *MountTable) MountBeside(ctx context.Context, s *Session, ns dsv.Namespace) (string, error) {
+	home := meta.MountHome(ns)
+	p := t.mountPartition(ns)
+	lastChange := t.notifier.LastMountChange(p) // This comes first, so that the snapshot is at least as new.
+	if at, ok := t.withoutMounts.Peek(home); ok && at == lastChange {
+		return "", nil
+	}
+	if mount, err := t.AppliedMount(ns); err != nil || mount.Path != "" {
+		return "", err
+	}
+	first, err := replica.Read(t.db, func(tx store.Txn) (*metapb.Mount, error) { return meta.OverlappingMount(tx, p, home) })
+	if err != nil {
+		return "", err
+	}
+	if first == nil {
+		t.withoutMounts.Add(home, lastChange)
+		return "", nil
+	}
+	mounts, err := t.Mounts(ctx, s, home.String(), dsv.Local)
+	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
+		return mounts[i].Path, nil
+	}
+	return "", err
 }
 
 // MountOf reads strictly the enabled mount in which a namespace lies, or else the longest disabled one. The caller

@@ -22,11 +22,15 @@ type MountTable struct {
 	db         *replica.Database
 	partitions *replica.Partitions
 	freshness  *replica.Freshness
+	notifier   *replica.Notifier
 
 	peers   *peer.Peers
 	rows    mountRows
 	secrets mountContents
 	cache   *lru.Cache[dsv.Namespace, cachedMount]
+
+	// withoutMounts has first segments below which no mount is enabled, each with the LastMountChange for which that holds.
+	withoutMounts *lru.Cache[dsv.Namespace, int64]
 }
 
 // mountRows is the part of Secrets that reads and writes the rows of mounts, by the same protocol as secrets.
@@ -50,6 +54,7 @@ type mountContents interface {
 
 func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 	cache, _ := lru.New[dsv.Namespace, cachedMount](maxCachedMounts) // It fails only without a size.
+	withoutMounts, _ := lru.New[dsv.Namespace, int64](maxCachedMounts)
 	return &MountTable{
 		member:     cfg.Member,
 		log:        cfg.Log,
@@ -57,10 +62,13 @@ func newMountTable(cfg Config, secrets *Secrets) *MountTable {
 		db:         cfg.Database,
 		partitions: cfg.Partitions,
 		freshness:  cfg.Freshness,
+		notifier:   cfg.Notifier,
 
 		peers:   cfg.Peers,
 		rows:    secrets,
 		secrets: secrets,
 		cache:   cache,
+
+		withoutMounts: withoutMounts,
 	}
 }

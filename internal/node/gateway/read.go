@@ -140,7 +140,8 @@ func (r *quorumRead) lookup(ctx context.Context) error {
 	freeScans := 0
 	switch {
 	case r.q.verb == auth.Watch:
-		queue += " watches" // writers cause these scans, and must not hold up the token's other work
+		queue = watchQueue(r.q.session)
+		freeScans = freeWatchScans
 	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
 		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
 	}

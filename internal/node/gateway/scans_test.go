@@ -200,14 +200,14 @@ func TestScansTakeTurns(t *testing.T) {
 	})
 }
 
-// Each write has all watchers of a token look through the names, one after the other. Its other work does not wait for that.
+// Watchers whose position is older than the node remembers look through the names, one after the other. Its other work does not wait for that.
 func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, ns := c.Nodes[0], path("K").NS
-		s := slowed(n)
 		from := put(t, n, "K", "v").Position
-		put(t, n, "J", "v")
-		s.takes.Store(int64(40 * time.Millisecond))
+		deletedNames(c, n, ns)
+		s := slowed(n)
+		s.takes.Store(int64(10 * time.Millisecond))
 		var wg sync.WaitGroup
 		var answered atomic.Int32
 		for range 150 {

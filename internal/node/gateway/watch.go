@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	watchPollInterval = 200 * time.Millisecond // how often a watch checks for changes, in memory
-	maxChanged        = 10_000                 // secrets in one answer
+	maxChanged     = 10_000 // secrets in one answer
+	freeWatchScans = 4      // pages that a watch reads without waiting for its token's turn
 )
 
 var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
@@ -31,13 +31,14 @@ var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
 type Watcher struct {
 	log        *commitlog.Log
 	health     *health.Monitor
-	db         *replica.Database
 	partitions *replica.Partitions
 	notifier   *replica.Notifier
 	freshness  *replica.Freshness
 
 	authn   *Authenticator
 	secrets *Secrets
+	finder  *changeFinder
+	poller  poller
 	timeout time.Duration // of one request
 }
 
@@ -45,13 +46,13 @@ func newWatcher(cfg Config, authn *Authenticator, secrets *Secrets) *Watcher {
 	return &Watcher{
 		log:        cfg.Log,
 		health:     cfg.Health,
-		db:         cfg.Database,
 		partitions: cfg.Partitions,
 		notifier:   cfg.Notifier,
 		freshness:  cfg.Freshness,
 
 		authn:   authn,
 		secrets: secrets,
+		finder:  newChangeFinder(cfg, secrets),
 		timeout: cfg.Timeout,
 	}
 }
@@ -67,7 +68,7 @@ func (wt *Watcher) Changes(
 // reports only keys on which the caller has the verb watch, and fails once there is no such key. If from is nil, it
 // returns the current offset at once.
 //
-// No list of changes is kept: each secret's row has the offset of its newest change. An offset from before a log
+// No list of changes is stored: each secret's row has the offset of its newest change. An offset from before a log
 // rebuild fails with KindGone, since the rebuilt log may have older values. So does an offset after which more than
 // 10,000 secrets have changed.
 //
@@ -96,35 +97,47 @@ func (wt *Watcher) Watch(
 	if _, err := wt.secrets.waitFresh(ctx, p, dsv.Local, from); err != nil {
 		return out, err
 	}
-	nextExpiry, err := replica.Read(wt.db, func(tx store.Txn) (int64, error) { return meta.NextExpiry(tx, p, ns, reportedUntil) })
+	nextExpiry, err := wt.finder.nextExpiry(ns, reportedUntil)
 	if err != nil {
 		return out, err
 	}
-	for deadline := time.Now().Add(wt.timeout / 2); ctx.Err() == nil; {
-		time.Sleep(watchPollInterval) // also at first: a watcher of a busy namespace does not read it all the time
-		if s, err = wt.authn.reauthorize(ctx, s, access); err != nil {
+	deadline := time.Now().Add(wt.timeout / 2)
+	hasNews := func(now time.Time) bool {
+		return wt.notifier.LastChange(ns) > from.Offset || meta.Expired(nextExpiry, now.UnixMicro())
+	}
+	for {
+		if s, err = wt.wait(ctx, s, access, deadline, hasNews); err != nil {
 			return out, err
 		}
-		if wt.notifier.LastChange(ns) > from.Offset || meta.Expired(nextExpiry, time.Now().UnixMicro()) {
+		if hasNews(time.Now()) {
 			break
 		}
-		if !time.Now().After(deadline) {
-			continue
+		if time.Now().After(deadline) {
+			out.Position = *from
+			if wt.mayLackChanges(p) {
+				return out, replica.ErrLogUnresponsive
+			}
+			return out, wt.freshness.CheckIsolation()
 		}
-		if wt.freshness.Lag(p) > 0 || wt.partitions.LogClosed(p) { // Another node may know of more changes.
-			return out, replica.ErrLogUnresponsive
+		if ctx.Err() != nil {
+			return out, request.ErrTimeout
 		}
-		out.Position = *from
-		return out, wt.freshness.CheckIsolation()
+	}
+	since, err := wt.finder.skipToStart(ctx, ns, from.Offset)
+	if err != nil {
+		return out, err
 	}
 	now := time.Now().UnixMicro()
 	out.AsOf = dsv.TimeOf(now)
+	q := changesQuery(s, ns, since, reportedUntil, now, nextExpiry)
+	q.Prefix = prefix
 	var changed []meta.Listed
 	out.Position, err = wt.secrets.readNamespace(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
-		q := changesQuery(s, ns, from.Offset, reportedUntil, now)
-		q.Prefix = prefix
+		if err := wt.awaitPublished(ctx, tx, p); err != nil {
+			return m, err
+		}
 		var more bool
-		changed, more, err = meta.List(tx, p, q)
+		changed, more, err = wt.finder.list(ctx, tx, s, q)
 		if more {
 			m.err = errPositionGone
 		}
@@ -146,6 +159,34 @@ func (wt *Watcher) Watch(
 	return out, nil
 }
 
+// wait returns after a poll at which there is news, the deadline has passed or the caller's rights may have changed, or
+// when ctx ends. It returns the session with the current rights, and fails if they lack the access.
+func (wt *Watcher) wait(
+	ctx context.Context, s *Session, a Access, deadline time.Time, hasNews func(now time.Time) bool,
+) (*Session, error) {
+	wt.poller.wait(ctx, func(now time.Time) bool {
+		return now.After(deadline) || hasNews(now) || !wt.authn.isCurrent(s)
+	})
+	return wt.authn.reauthorize(ctx, s, a)
+}
+
+// mayLackChanges reports whether another node may know of more changes in a partition.
+func (wt *Watcher) mayLackChanges(p dsv.Partition) bool {
+	return wt.freshness.Lag(p) > 0 || wt.partitions.LogClosed(p)
+}
+
+// awaitPublished waits until the notifier knows all changes of a snapshot. It learns of them a moment after the store.
+func (wt *Watcher) awaitPublished(ctx context.Context, tx store.Txn, p dsv.Partition) error {
+	offset, err := meta.ReadOffset(tx, p)
+	if err != nil || offset <= wt.partitions.Applied(p) {
+		return err
+	}
+	return wt.secrets.waitApplied(ctx, dsv.Position{Partition: p, Offset: offset})
+}
+
+// watchQueue names the turns of a token's watches. Writers cause their work, which must not hold up the token's other work.
+func watchQueue(s *Session) string { return s.Caller.Account + " watches" }
+
 // WatchEnvironment is Watch for all layers of a namespace, and for their list. inherits is as in dsv.EnvironmentOptions.
 func (wt *Watcher) WatchEnvironment(
 	ctx context.Context, s *Session, ns dsv.Namespace, inherits []dsv.Namespace, cursor string,
@@ -154,17 +195,30 @@ func (wt *Watcher) WatchEnvironment(
 		return dsv.EnvironmentChanges{}, err
 	}
 	defer s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditWatch, Path: dsv.Path{NS: ns}}) // Each layer has done so too.
-	return layers.Watch(ctx, layerWatcher{wt, s}, ns, inherits, cursor)
+	w := layerWatcher{watcher: wt, session: s}
+	if at, ok := layers.ListPosition(cursor); ok && wt.hasReached(ns, at) {
+		// The list is as new here as in the cursor, and a later change of it ends the wait. So no holder need be asked.
+		w.listOptions.Consistency = dsv.Local
+	}
+	return layers.Watch(ctx, w, ns, inherits, cursor)
+}
+
+// hasReached reports whether this node follows the log of a namespace, and has applied it up to a position.
+func (wt *Watcher) hasReached(ns dsv.Namespace, at dsv.Position) bool {
+	p := wt.partitions.PartitionOf(ns)
+	isInLog := at.Partition == p && at.Offset >= wt.log.FirstOffset()-1
+	return isInLog && at.Offset <= wt.partitions.Applied(p) && !wt.mayLackChanges(p)
 }
 
 // layerWatcher implements [layers.Watcher] for one session.
 type layerWatcher struct {
-	watcher *Watcher
-	session *Session
+	watcher     *Watcher
+	session     *Session
+	listOptions dsv.ReadOptions // how the list of layers is read
 }
 
 func (w layerWatcher) Inheritance(ctx context.Context, ns dsv.Namespace) (dsv.Inheritance, error) {
-	return w.watcher.secrets.Inheritance(ctx, w.session, ns, dsv.ReadOptions{})
+	return w.watcher.secrets.Inheritance(ctx, w.session, ns, w.listOptions)
 }
 
 func (w layerWatcher) Watch(ctx context.Context, ns dsv.Namespace, before *dsv.Changes) (dsv.Changes, error) {
@@ -187,8 +241,11 @@ func (wt *Watcher) currentPosition(ctx context.Context, s *Session, ns dsv.Names
 }
 
 // changesQuery selects the secrets that have changed after the offset since, or have expired between reportedUntil and
-// now.
-func changesQuery(s *Session, ns dsv.Namespace, since, reportedUntil, now int64) meta.ListQuery {
+// now. nextExpiry is the first expiry after reportedUntil, in a state that has the offset since.
+func changesQuery(s *Session, ns dsv.Namespace, since, reportedUntil, now, nextExpiry int64) meta.ListQuery {
+	if !meta.Expired(nextExpiry, now) { // This saves a look into the index of expiries.
+		reportedUntil = 0
+	}
 	return meta.ListQuery{
 		NS:           ns,
 		Hides:        s.keyHider(auth.Watch, ns),

@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -96,24 +98,38 @@ func (w *treeWatch) resume(ctx context.Context, cursor string) (err error) {
 // wait advances the cursor until there are changes, for half the time of a request at most.
 func (w *treeWatch) wait(ctx context.Context) error {
 	for deadline := time.Now().Add(w.watcher.timeout / 2); ctx.Err() == nil && time.Now().Before(deadline); {
-		time.Sleep(watchPollInterval)
+		s, err := w.watcher.wait(ctx, w.session, w.access, deadline, w.hasNews)
+		if err != nil {
+			return err
+		}
+		if s != w.session { // The new rights may cover other namespaces.
+			w.session = s
+			clear(w.nextExpiry)
+		}
 		if err := w.advance(ctx); err != nil || len(w.changes) > 0 {
 			return err
 		}
 	}
 	for p := range dsv.Partition(w.watcher.partitions.Count()) {
-		if w.watcher.freshness.Lag(p) > 0 || w.watcher.partitions.LogClosed(p) { // Another node may know of more changes.
+		if w.watcher.mayLackChanges(p) {
 			return replica.ErrLogUnresponsive
 		}
 	}
 	return w.watcher.freshness.CheckIsolation()
 }
 
-// advance scans each partition that has new log records, or an expiry that has come.
-func (w *treeWatch) advance(ctx context.Context) (err error) {
-	if w.session, err = w.watcher.authn.reauthorize(ctx, w.session, w.access); err != nil {
-		return err
+// hasNews reports whether advance has a partition to scan.
+func (w *treeWatch) hasNews(now time.Time) bool {
+	for p, offset := range w.cursor.Offsets {
+		if w.watcher.partitions.Applied(dsv.Partition(p)) > offset || w.nextExpiry[p] <= now.UnixMicro() {
+			return true
+		}
 	}
+	return false
+}
+
+// advance scans each partition that has new log records, or an expiry that has come.
+func (w *treeWatch) advance(ctx context.Context) error {
 	now := max(time.Now().UnixMicro(), w.cursor.AsOf)
 	for p := range dsv.Partition(w.watcher.partitions.Count()) {
 		if err := w.watcher.health.CanRead(p); err != nil {
@@ -123,8 +139,8 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 		if applied <= w.cursor.Offsets[p] && now < w.nextExpiry[p] {
 			continue
 		}
-		scan := func(tx store.Txn) error { return w.scan(tx, p, applied, now) }
-		if err := w.watcher.secrets.throttledView(ctx, w.session.Caller.Account+" watches", 0, scan); err != nil {
+		scan := func(tx store.Txn) error { return w.scan(ctx, tx, p, applied, now) }
+		if err := w.watcher.secrets.throttledView(ctx, watchQueue(w.session), freeWatchScans, scan); err != nil {
 			return err
 		}
 	}
@@ -133,14 +149,13 @@ func (w *treeWatch) advance(ctx context.Context) (err error) {
 }
 
 // scan collects the changes of a partition up to the offset applied. The snapshot may have later ones, which
-// Notifier.LastChange need not know yet, so those are left to the next scan.
-func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) error {
+// the notifier need not know yet, so those are left to the next scan.
+func (w *treeWatch) scan(ctx context.Context, tx store.Txn, p dsv.Partition, applied, now int64) error {
 	since := w.cursor.Offsets[p]
-	namespaces, err := w.namespaces(tx, p)
+	namespaces, err := w.namespaces(tx, p, now)
 	if err != nil {
 		return err
 	}
-	w.nextExpiry[p] = math.MaxInt64
 	for _, ns := range namespaces {
 		expiry, err := meta.NextExpiry(tx, p, ns, w.cursor.AsOf)
 		if err != nil {
@@ -152,7 +167,7 @@ func (w *treeWatch) scan(tx store.Txn, p dsv.Partition, applied, now int64) erro
 		if w.watcher.notifier.LastChange(ns) <= since && !meta.Expired(expiry, now) {
 			continue
 		}
-		changed, more, err := meta.List(tx, p, changesQuery(w.session, ns, since, w.cursor.AsOf, now))
+		changed, more, err := w.watcher.finder.list(ctx, tx, w.session, changesQuery(w.session, ns, since, w.cursor.AsOf, now, expiry))
 		if err != nil {
 			return err
 		}
@@ -200,23 +215,32 @@ func (w *treeWatch) add(tx store.Txn, p dsv.Partition, history *historyScan, cha
 	return nil
 }
 
-// namespaces returns those of the tree that lie in a partition, and in which the caller may watch a key.
-func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition) (found []dsv.Namespace, _ error) {
-	seen := map[dsv.Namespace]bool{} // One root may lie below another.
-	for _, root := range w.session.RuleRoots(auth.Watch, w.access.Tree) {
-		ns, err := meta.NextNamespace(tx, p, root.String(), "")
-		for err == nil && !ns.IsZero() {
-			if !seen[ns] && root.Covers(ns) && w.session.Can(AnyOnNamespace(auth.Watch, ns)) {
-				seen[ns] = true
-				found = append(found, ns)
+// namespaces returns those of the tree that lie in a partition, may have news, and have a key that the caller may watch.
+// If it returns all that have an expiry, it resets the partition's next expiry, which scan then finds again.
+func (w *treeWatch) namespaces(tx store.Txn, p dsv.Partition, now int64) ([]dsv.Namespace, error) {
+	found, complete := w.watcher.notifier.ChangedNamespaces(p, w.cursor.Offsets[p])
+	next := meta.NextExpiringNamespace
+	if !complete {
+		found = map[dsv.Namespace]bool{}
+		next = meta.NextNamespace
+	}
+	if !complete || w.nextExpiry[p] <= now {
+		w.nextExpiry[p] = math.MaxInt64
+		for _, root := range w.session.RuleRoots(auth.Watch, w.access.Tree) {
+			ns, err := next(tx, p, root.String(), "")
+			for err == nil && !ns.IsZero() {
+				found[ns] = true
+				ns, err = next(tx, p, root.String(), ns.String())
 			}
-			ns, err = meta.NextNamespace(tx, p, root.String(), ns.String())
-		}
-		if err != nil {
-			return nil, err
+			if err != nil {
+				return nil, err
+			}
 		}
 	}
-	return found, nil
+	maps.DeleteFunc(found, func(ns dsv.Namespace, _ bool) bool {
+		return !w.access.Tree.Covers(ns) || !w.session.Can(AnyOnNamespace(auth.Watch, ns))
+	})
+	return slices.SortedFunc(maps.Keys(found), func(a, b dsv.Namespace) int { return strings.Compare(a.String(), b.String()) }), nil
 }
 
 // response returns the changes that the caller may still see, since a scan may have waited.

@@ -63,6 +63,15 @@ func (s *Service) Authenticate(ctx context.Context, chain *auth.Chain) (*auth.Ca
 	return caller, err
 }
 
+// Recheck is Authenticate for a chain that it has accepted before. It never waits, so after an error only Authenticate
+// can tell whether the token has ended.
+func (s *Service) Recheck(chain *auth.Chain) (*auth.Caller, error) {
+	if err := s.verifySettled(chain); err != nil {
+		return nil, err
+	}
+	return s.callerOf(chain)
+}
+
 // authenticateLocally is Authenticate with only the notes that this node has. It asks no other member for renewals.
 func (s *Service) authenticateLocally(ctx context.Context, chain *auth.Chain) (*auth.Caller, error) {
 	if err := s.verifySettled(chain); err != nil {

@@ -1,20 +1,16 @@
 package replica
 
 import (
-	"hash/maphash"
 	"sync"
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-const (
-	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
-	eventBuffer = 8
-	// changeSlots is how many slots the namespaces of a partition share. A cluster may have only one partition.
-	changeSlots = 4096
-)
+// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
+const eventBuffer = 8
 
 // Event tells a gateway what an applied record did to its transaction.
 type Event struct {
@@ -28,7 +24,8 @@ type Event struct {
 // Notifier tells gateways and watchers what was applied.
 type Notifier struct {
 	partitions *Partitions
-	lastChange [][changeSlots]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
+	journal    *journal
+	lastMount  []atomic.Int64 // by partition: the offset of the newest change of a mount
 
 	mu          sync.Mutex
 	subscribers map[dsv.TxID]chan Event
@@ -37,7 +34,8 @@ type Notifier struct {
 func newNotifier(partitions *Partitions) *Notifier {
 	return &Notifier{
 		partitions:  partitions,
-		lastChange:  make([][changeSlots]atomic.Int64, len(partitions.data)),
+		journal:     newJournal(len(partitions.data), journalSize),
+		lastMount:   make([]atomic.Int64, len(partitions.data)),
 		subscribers: map[dsv.TxID]chan Event{},
 	}
 }
@@ -74,25 +72,50 @@ func (n *Notifier) deliver(events []Event) {
 	}
 }
 
-// noteCommits remembers which namespaces the committed transactions among events have changed.
+// noteCommits remembers what the committed transactions among events have changed.
 func (n *Notifier) noteCommits(events []Event) {
 	for _, e := range events {
-		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			n.changeSlot(e.Decided.NS).Store(e.Position.Offset)
+		if e.Decided == nil || e.Decided.Status.State != meta.TxCommitted {
+			continue
+		}
+		for _, op := range e.Decided.Ops {
+			n.journal.add(e.Position, op.Path)
+			if op.Kind == metapb.OpKind_SET_MOUNT {
+				n.lastMount[e.Position.Partition].Store(e.Position.Offset)
+			}
 		}
 	}
 }
 
+// StartOffset returns how much of a partition the store had when this replica was opened. The notifier knows only of
+// later changes.
+func (n *Notifier) StartOffset(p dsv.Partition) int64 { return n.partitions.get(p).startOffset }
+
 // LastChange returns an offset after which this node has applied no change of a namespace. It reads no row.
 func (n *Notifier) LastChange(ns dsv.Namespace) int64 {
-	return max(n.changeSlot(ns).Load(), n.partitions.get(n.partitions.PartitionOf(ns)).startOffset)
+	p := n.partitions.PartitionOf(ns)
+	return max(n.journal.last(p, ns), n.StartOffset(p))
 }
 
-// changeSeed is random, so that nobody can choose a namespace whose watch reveals the writes to somebody else's.
-var changeSeed = maphash.MakeSeed()
+// LastMountChange is LastChange for the mounts of a partition.
+func (n *Notifier) LastMountChange(p dsv.Partition) int64 {
+	return max(n.lastMount[p].Load(), n.StartOffset(p))
+}
 
-// changeSlot returns the slot with the offset of a namespace's last change. Several namespaces of a partition may share
-// it.
-func (n *Notifier) changeSlot(ns dsv.Namespace) *atomic.Int64 {
-	return &n.lastChange[n.partitions.PartitionOf(ns)][maphash.String(changeSeed, ns.String())%changeSlots]
+// ChangedKeys returns the keys of a namespace that were written after an offset, some of them repeatedly. It returns
+// false if this node does not remember that far back. It reads no row.
+func (n *Notifier) ChangedKeys(ns dsv.Namespace, since int64) (_ []dsv.Key, complete bool) {
+	p := n.partitions.PartitionOf(ns)
+	if since < n.StartOffset(p) {
+		return nil, false
+	}
+	return n.journal.keys(p, ns, since)
+}
+
+// ChangedNamespaces is ChangedKeys for the namespaces of a partition.
+func (n *Notifier) ChangedNamespaces(p dsv.Partition, since int64) (_ map[dsv.Namespace]bool, complete bool) {
+	if since < n.StartOffset(p) {
+		return nil, false
+	}
+	return n.journal.namespaces(p, since)
 }

@@ -117,13 +117,11 @@ func parseCursor(cursor string, layers []dsv.Namespace) (marks []dsv.Changes, _ 
 	}
 	parts := strings.Split(cursor, "_")
 	for _, part := range parts[1:] {
-		positionText, asOfText, _ := strings.Cut(part, ".")
-		position, positionErr := dsv.ParsePosition(positionText)
-		asOf, asOfErr := strconv.ParseInt(asOfText, 10, 64)
-		if positionErr != nil || asOfErr != nil || asOf <= 0 {
+		mark, ok := parseMark(part)
+		if !ok {
 			return nil, errCursor
 		}
-		marks = append(marks, dsv.Changes{Position: position, AsOf: dsv.TimeOf(asOf)})
+		marks = append(marks, mark)
 	}
 	switch {
 	case len(marks) == 0:
@@ -134,6 +132,19 @@ func parseCursor(cursor string, layers []dsv.Namespace) (marks []dsv.Changes, _ 
 		return nil, errCursor
 	}
 	return marks, nil
+}
+
+// ListPosition returns the position up to which a cursor has seen the list of layers, which lies in the last of them.
+func ListPosition(cursor string) (_ dsv.Position, ok bool) {
+	mark, ok := parseMark(cursor[strings.LastIndex(cursor, "_")+1:])
+	return mark.Position, ok
+}
+
+func parseMark(text string) (_ dsv.Changes, ok bool) {
+	positionText, asOfText, _ := strings.Cut(text, ".")
+	position, positionErr := dsv.ParsePosition(positionText)
+	asOf, asOfErr := strconv.ParseInt(asOfText, 10, 64)
+	return dsv.Changes{Position: position, AsOf: dsv.TimeOf(asOf)}, positionErr == nil && asOfErr == nil && asOf > 0
 }
 
 func hashOf(layers []dsv.Namespace) string {

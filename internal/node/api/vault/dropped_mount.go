@@ -79,7 +79,7 @@ func (c *call) guardDroppedMount(op dsv.Op, write func(dsv.Op) (dsv.Written, err
 		if err := c.checkOwner(c.Path.String(), secret.Labels); err != nil {
 			return dsv.Written{}, err
 		}
-		if other := c.mountBeside(); other != "" && !secret.Exists {
+		if other, _ := c.Gateway.Mounts.MountBeside(c.Context(), c.Session, c.Path.NS); other != "" && !secret.Exists {
 			return dsv.Written{}, invalid("%s is not an enabled mount, so this would write %s. If you meant one like %s, check the spelling. "+
 				"Otherwise enable it with dsvctl mount create", c.dropped, c.Path, other)
 		}

@@ -3,7 +3,6 @@ package vault
 import (
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -157,26 +156,14 @@ func (c *call) plainForm(entry jsonNode) (gateway.PlainForm, error) {
 	return gateway.PlainForm{Value: dsv.SecretOf(plainOf(entry)), IfNew: mount.StoresPlainValues() && entry.get("value").given()}, nil
 }
 
-// warnIfOutsideMounts warns if a new secret lies beside the recorded mounts.
+// warnIfOutsideMounts warns if a new secret lies beside the recorded mounts. A mistyped mount leads there, because the
+// client drops the mistyped part before it writes.
 func (c *call) warnIfOutsideMounts() {
-	if other := c.mountBeside(); other != "" {
+	other, _ := c.Gateway.Mounts.MountBeside(c.Context(), c.Session, c.Path.NS) // A write that has taken effect must not fail.
+	if other != "" {
 		c.warn("This has created " + c.Path.String() + ", which is not in any enabled mount. If you meant one like " + other +
 			", check the spelling.")
 	}
-}
-
-// mountBeside returns a recorded mount below the first segment of a secret that lies in no recorded mount, or "".
-// A mistyped mount leads there, because the client drops the mistyped part before it writes.
-func (c *call) mountBeside() string {
-	if mount, err := c.Gateway.Mounts.AppliedMount(c.Path.NS); err != nil || mount.Path != "" {
-		return ""
-	}
-	first, _, _ := strings.Cut(c.Path.NS.String(), "/")
-	mounts, _ := c.Gateway.Mounts.Mounts(c.Context(), c.Session, first, dsv.Local) // A write that has taken effect must not fail.
-	if i := slices.IndexFunc(mounts, func(m dsv.Mount) bool { return !m.Disabled }); i >= 0 {
-		return mounts[i].Path
-	}
-	return ""
 }
 
 // warnOfDroppedDates warns if the previous version had an expiry or a due date, and the new one has none.
