@@ -176,6 +176,7 @@ func (w *treeWatch) scan(ctx context.Context, tx store.Txn, p dsv.Partition, app
 		}
 		slices.SortStableFunc(changed, byNewestChange)
 		history := newHistoryScan(w.watcher.secrets, w.session, tx, ns)
+		history.tx = tx // The changed keys lie far apart, so reading ahead would not pay.
 		for _, l := range changed {
 			if l.Changed > applied {
 				continue
