@@ -170,6 +170,25 @@ func TestManyWatchersNeedNoScan(t *testing.T) {
 	})
 }
 
+// Only the first request of an environment's watch has the holders confirm its list of layers.
+func TestAResumedWatchOfLayersAsksNoHolder(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, prod, base := c.Nodes[0], core.Path("prod", "K").NS, []dsv.Namespace{path("K").NS}
+		first, err := n.Gateway.Watches.WatchEnvironment(ctx, n.Session(), prod, base, "")
+		c.Must(err)
+		written := put(t, n, "K", "v")
+		for i := 1; i < len(c.Nodes); i++ {
+			c.Cut(0, i)
+		}
+		began := time.Now()
+		got, err := n.Gateway.Watches.WatchEnvironment(ctx, n.Session(), prod, base, first.Cursor)
+		isQuiet := n.Rep.Partitions.Applied(written.Position.Partition) == written.Position.Offset // No barrier has stood in.
+		if err != nil || len(got.Changes) != 1 || time.Since(began) > time.Second/4 || !isQuiet {
+			t.Errorf("%+v, %v after %v", got, err, time.Since(began))
+		}
+	})
+}
+
 func TestAnIdleWatchEndsWithItsToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]

@@ -77,6 +77,7 @@ func (c call) watchEnvironment() error {
 	if err != nil {
 		return err
 	}
+	var stream eventStream
 	for cursor := cmp.Or(c.R.Header.Get("Last-Event-Id"), c.query.Get("cursor")); ; {
 		got, err := c.Gateway.Watches.WatchEnvironment(c.Context(), c.Session, c.Path.NS, inherits, cursor)
 		if err != nil {
@@ -89,11 +90,12 @@ func (c call) watchEnvironment() error {
 			return c.json(http.StatusOK, got)
 		}
 		c.BeginChunk(mediaEvents)
-		if got.Reset || len(got.Changes) > 0 {
+		hasData := got.Reset || len(got.Changes) > 0
+		if hasData {
 			b, _ := json.Marshal(got) // Plain fields always encode.
 			fmt.Fprintf(c.W, "data: %s\n", b)
 		}
-		fmt.Fprintf(c.W, "id: %s\n\n", got.Cursor)
+		stream.writeID(c.W, got.Cursor, hasData)
 		if !c.EndChunk() {
 			return nil
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -26,6 +27,7 @@ func (c call) watch() error {
 	if err != nil {
 		return err
 	}
+	var stream eventStream
 	for {
 		got, err := c.Gateway.Watches.Watch(c.Context(), c.Session, c.Path.NS, o.Prefix, from, asOf)
 		if err != nil {
@@ -43,13 +45,32 @@ func (c call) watch() error {
 			b, _ := json.Marshal(name) // Plain fields always encode.
 			fmt.Fprintf(c.W, "data: %s\n\n", b)
 		}
-		fmt.Fprintf(c.W, "id: %s\n\n", got.Position) // The id comes last: a client that has it has all changes.
+		stream.writeID(c.W, got.Position.String(), len(got.Changes) > 0)
 		if !c.EndChunk() {
 			return nil
 		}
 		from = &got.Position
 		asOf = got.AsOf.Time
 	}
+}
+
+// minHeartbeat is how long an idle stream is silent at least. It then repeats its id after every second wait, which is
+// still within the read timeouts of common clients and proxies.
+const minHeartbeat = 3 * time.Second
+
+// eventStream remembers the last id of a stream of server-sent events.
+type eventStream struct {
+	id     string
+	sentAt time.Time
+}
+
+// writeID ends an event, unless it would only repeat a recent id. The id comes last: a client that has it has all changes.
+func (s *eventStream) writeID(w io.Writer, id string, hasData bool) {
+	if !hasData && id == s.id && time.Since(s.sentAt) < minHeartbeat {
+		return
+	}
+	fmt.Fprintf(w, "id: %s\n\n", id)
+	*s = eventStream{id: id, sentAt: time.Now()}
 }
 
 // watchTree is GET /v1/ns/watch.
