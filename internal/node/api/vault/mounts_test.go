@@ -63,7 +63,7 @@ func (u user) wantListed(t *testing.T, mount string, want bool) {
 func testMistypedMount(t *testing.T, u user) {
 	u.want(t, "PUT unrecorded/data/before"+anyData, 200, `"warnings":null`)
 	u.want(t, "PUT slip/data/other/early"+anyData, 200, `"warnings":null`) // The node now remembers that slip has no mounts.
-	u.want(t, "POST sys/mounts/slip/prod"+version2, 204, "")
+	u.want(t, "POST sys/mounts/slip/prod"+version2, 200, "slip/other has secrets outside this mount")
 	u.want(t, "PUT slip/prod/data/db"+anyData, 200, `"warnings":null`)
 	u.asking(t, "slip/prud").want(t, "PUT slip/data/db"+anyData, 400, "If you meant one like slip/prod")
 	u.want(t, "PUT slip/data/db"+anyData, 200, "slip:db, which is not in any enabled mount")
