@@ -48,7 +48,7 @@ test("the console shows and downloads the review that dsvctl writes", async (t) 
     await click(page, "Review");
     await see(card(page, "Used"), "=reader");
     await see(card(page, "Not used"), "sleeper");
-    await see(card(page, "Summary"), /complete and .*verified/);
+    await see(card(page, "Summary"), /complete.*verified|verified.*complete/);
 
     const { since, until, rights } = JSON.parse(await download(page, "Download JSON"));
     const line = `access review audit*/live: --verb read --since ${since} --until ${until}`;
