@@ -57,11 +57,11 @@ func findRefusals(ctx context.Context, c *client.Client) ([]string, error) {
 		return nil, err
 	}
 	all := migrate.Cluster{Client: c, Below: true}
-	ending, err := all.List(ctx, dsv.ListOptions{ExpiresBy: time.Now()})
+	ending, err := all.Survey(ctx, dsv.ListOptions{ExpiresBy: time.Now()})
 	if err != nil {
 		return nil, err
 	}
-	stored, err := all.List(ctx, dsv.ListOptions{Deleted: true})
+	stored, err := all.Survey(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, err
 	}

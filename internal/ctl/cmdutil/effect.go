@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/project"
 )
 
@@ -42,6 +43,17 @@ func (a *App) Effect(ctx context.Context, c *client.Client, ns dsv.Namespace, ch
 		}
 	}
 	return effect, nil
+}
+
+// PossibleLayers returns the namespaces without those for which Effect and AnnounceChange would surely have nothing to say.
+func (a *App) PossibleLayers(ctx context.Context, c *client.Client, namespaces []dsv.Namespace) ([]dsv.Namespace, error) {
+	layers, err := preflight.PossibleLayers(ctx, c, namespaces)
+	layers = slices.Concat(layers, a.givenLayers)
+	for _, e := range slices.Concat(a.Settings.Environments(), a.Settings.stacksHere()) {
+		layers = append(layers, namespacesOf(e.Namespaces)...)
+	}
+	isLayer := lists.Set(layers)
+	return lists.FilterMap(namespaces, func(ns dsv.Namespace) (dsv.Namespace, bool) { return ns, isLayer[ns] }), err
 }
 
 // sharingTimeout bounds the question who shares a namespace, which needs all partitions of the log.

@@ -19,7 +19,7 @@ type Remaining struct {
 // Compare returns what still has a value that one of the reads or writes has exposed, in any namespace.
 func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining, error) {
 	wanted, recoverable := r.exposedVersions(reads)
-	exposed, err := r.collect(ctx, wanted, r.get)
+	exposed, err := r.getNumbered(ctx, wanted)
 	if err != nil || len(exposed) == 0 {
 		return recoverable, err
 	}

@@ -150,10 +150,10 @@ func (r *Reader) repeats(ctx context.Context, exposed, others []Version) ([]Rema
 	if len(others) == 0 {
 		return nil, nil
 	}
-	exposed, err := r.collect(ctx, exposed, r.get)
+	exposed, err := r.getNumbered(ctx, exposed)
 	if err != nil || len(exposed) == 0 {
 		return nil, err
 	}
-	others, err = r.collect(ctx, others, r.get)
+	others, err = r.getNumbered(ctx, others)
 	return r.sharedParts(exposed, others), err
 }

@@ -8,19 +8,15 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/match"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
-
-// maxConcurrent bounds the requests that are under way.
-const maxConcurrent = 8
 
 // Version is a version of a secret with its value.
 type Version struct {
@@ -60,7 +56,7 @@ func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) 
 // list returns the secrets of a namespace, and adds to Unread what it cannot see.
 func (r *Reader) list(ctx context.Context, ns string, below, old bool) ([]migrate.Listed, error) {
 	cluster := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}
-	listed, err := cluster.List(ctx, dsv.ListOptions{Deleted: old})
+	listed, err := cluster.Survey(ctx, dsv.ListOptions{Deleted: old})
 	if dsv.KindOf(err) == dsv.KindDenied {
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), err.Error()})
 		return nil, nil
@@ -175,18 +171,14 @@ func concernsAll(err error) bool {
 func (r *Reader) collect(ctx context.Context, all []Version, fetch func(context.Context, Version) ([]Version, error)) ([]Version, error) {
 	answers := make([][]Version, len(all))
 	errs := make([]error, len(all))
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrent)
-	for i, v := range all {
-		group.Go(func() error {
-			answers[i], errs[i] = fetch(ctx, v)
-			if concernsAll(errs[i]) {
-				return errs[i]
-			}
-			return ctx.Err()
-		})
-	}
-	if err := group.Wait(); err != nil {
+	err := fanout.Each(ctx, fanout.Requests, len(all), func(ctx context.Context, i int) error {
+		answers[i], errs[i] = fetch(ctx, all[i])
+		if concernsAll(errs[i]) {
+			return errs[i]
+		}
+		return ctx.Err()
+	})
+	if err != nil {
 		return nil, err
 	}
 	for i, err := range errs {

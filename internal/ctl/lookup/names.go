@@ -19,34 +19,11 @@ import (
 // Names lists the secrets of a namespace. If recursive is set, it includes the namespaces below, and "" and "/" stand
 // for all.
 func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]dsv.Name, error) {
-	if recursive && !o.SyncMarks {
-		return namesInTree(ctx, a, c, ns, o)
-	}
 	listed, err := Listed(ctx, a, c, ns, recursive, o)
 	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
-// namesInTree lists a tree in pages that span its namespaces.
-func namesInTree(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, filter dsv.ListOptions) (all []dsv.Name, _ error) {
-	if err := a.Settings.CheckNamespace(ns); err != nil {
-		return nil, err
-	}
-	o := dsv.TreeOptions{Below: strings.Trim(ns, "/"), ListOptions: filter}
-	o.Limit = dsv.MaxList
-	for {
-		page, err := c.ListTree(ctx, o)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, page.Names...)
-		if page.Next == "" {
-			return all, WarnOfUnlisted(ctx, a, c, o.Below, true)
-		}
-		o.After = page.Next
-	}
-}
-
-// Listed is like Names, but also says at which offset each name was listed.
+// Listed is like Names, but returns what [migrate.Cluster.Survey] does.
 func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]migrate.Listed, error) {
 	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
@@ -57,7 +34,7 @@ func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, re
 		_, err := a.Namespace() // Its error says how to name a namespace.
 		return nil, err
 	}
-	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: recursive}.List(ctx, o)
+	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: recursive}.Survey(ctx, o)
 	if err == nil && recursive {
 		err = WarnOfUnlisted(ctx, a, c, ns, recursive)
 	}

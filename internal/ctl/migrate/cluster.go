@@ -31,7 +31,7 @@ type Origin struct {
 
 // Names implements [Source]. It leaves out what the token may not list.
 func (c Cluster) Names(ctx context.Context) ([]string, error) {
-	listed, err := c.List(ctx, dsv.ListOptions{Deleted: true})
+	listed, err := c.Survey(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func versionOf(v dsv.Version, names map[string]string) Version {
 	}
 	destroyed := v.State == dsv.VersionDestroyed
 	hidden := !destroyed && !v.DeletedAt.IsZero()
-	out := Version{Properties: carried.OfVersion(v), Recoverable: hidden}
+	out := Version{Properties: carried.OfVersion(v), Recoverable: hidden, PaddedSize: v.PaddedSize}
 	out.ImportedVersion = dsv.ImportedVersion{
 		Version:     v.Version,
 		Author:      named(v.Author),

@@ -2,11 +2,13 @@ package migrate
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 )
 
 // errBadName keeps a hostile node from choosing the name of a file, what a shell runs when it completes a word, or
@@ -52,23 +54,72 @@ func (c Cluster) Covers(ns dsv.Namespace) bool {
 	return tree.Covers(ns)
 }
 
-// List reads all pages of the secrets that o selects.
-func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err error) {
-	namespaces := []string{c.Namespace}
-	if c.Below {
-		notLive := o.Deleted || !o.ExpiresBy.IsZero()
-		below := dsv.ListOptions{Prefix: c.Namespace, Deleted: notLive, SyncMarks: o.SyncMarks, Consistency: o.Consistency}
-		namespaces, err = Namespaces(ctx, c.Client, below)
+// List reads all pages of the secrets that o selects. It asks each namespace, so prefer Survey unless a write depends
+// on the Position of a name.
+func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) {
+	if !c.Below {
+		return c.listNamespace(ctx, c.Namespace, o)
+	}
+	notLive := o.Deleted || !o.ExpiresBy.IsZero()
+	below := dsv.ListOptions{Prefix: c.Namespace, Deleted: notLive, SyncMarks: o.SyncMarks, Consistency: o.Consistency}
+	namespaces, err := Namespaces(ctx, c.Client, below)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := fanout.Map(ctx, fanout.Requests, namespaces, func(ctx context.Context, ns string) ([]Listed, error) {
+		return c.listNamespace(ctx, ns, o)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(listed...), nil
+}
+
+// Survey is List in pages that span namespaces. A name may lack its Position, but two names of one namespace have equal
+// ones only if they were listed as of the same offset.
+func (c Cluster) Survey(ctx context.Context, filter dsv.ListOptions) (all []Listed, _ error) {
+	if !c.Below || filter.SyncMarks || filter.LastChange {
+		return c.List(ctx, filter)
+	}
+	o := dsv.TreeOptions{Below: c.Namespace, ListOptions: filter}
+	o.Limit = dsv.MaxList
+	for {
+		page, err := c.Client.ListTree(ctx, o)
 		if err != nil {
 			return nil, err
 		}
+		last, _, isCut := strings.Cut(page.Next, ":")
+		for _, name := range page.Names {
+			p, err := dsv.ParsePath(name.Namespace, name.Key)
+			if err != nil {
+				return nil, errBadName
+			}
+			if !isCut || name.Namespace != last {
+				all = append(all, Listed{Name: name, Path: p})
+			}
+		}
+		if isCut { // Only the pages of one namespace say at which offsets they were read.
+			whole, err := c.listNamespace(ctx, last, filter)
+			if err != nil {
+				return nil, err
+			}
+			all = append(all, whole...)
+		}
+		if page.Next == "" {
+			return all, nil
+		}
+		o.After = last
+	}
+}
+
+// listNamespace reads all pages of one namespace.
+func (c Cluster) listNamespace(ctx context.Context, name string, o dsv.ListOptions) (all []Listed, _ error) {
+	ns, err := dsv.ParseNamespace(name)
+	if err != nil {
+		return nil, err
 	}
 	o.Limit = dsv.MaxList
-	for len(namespaces) > 0 {
-		ns, err := dsv.ParseNamespace(namespaces[0])
-		if err != nil {
-			return nil, err
-		}
+	for {
 		page, err := c.Client.List(ctx, ns, &o)
 		if err != nil {
 			return nil, err
@@ -90,10 +141,9 @@ func (c Cluster) List(ctx context.Context, o dsv.ListOptions) (all []Listed, err
 			name.Namespace = ns.String()
 			all = append(all, Listed{Name: name, Path: dsv.Path{NS: ns, Key: key}, Position: page.Position, MovedTo: movedTo[name.Key]})
 		}
-		o.After = page.Next
-		if o.After == "" {
-			namespaces = namespaces[1:]
+		if page.Next == "" {
+			return all, nil
 		}
+		o.After = page.Next
 	}
-	return all, nil
 }

@@ -17,10 +17,26 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	if len(source.Versions) == 0 && source.Origin == nil {
 		return "is gone at the source", nil
 	}
+	difference, _, err = s.CompareWith(ctx, source, s.CompareValue)
+	return difference, err
+}
+
+// CompareWith is Compare for a history of the source that the caller has. compareValue is like CompareValue.
+// The target was the same at the offset asOf, unless it has changed since.
+func (s *Secret) CompareWith(
+	ctx context.Context, source History, compareValue func(context.Context, uint64) (string, error),
+) (difference string, asOf dsv.Position, _ error) {
 	target, err := s.Target.History(ctx, s.Path, nil)
 	if ignoreNotFound(err) != nil {
-		return "", err
+		return "", asOf, err
 	}
+	difference, err = s.differenceOf(ctx, source, target, compareValue)
+	return difference, target.Position, err
+}
+
+func (s *Secret) differenceOf(
+	ctx context.Context, source History, target dsv.History, compareValue func(context.Context, uint64) (string, error),
+) (_ string, err error) {
 	if last := source.last(); last != uint64(len(target.Versions)) {
 		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(target.Versions)), nil
 	}
@@ -35,7 +51,7 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 			what = "its times"
 		}
 		if what == "" && !want.Destroyed {
-			if what, err = s.CompareValue(ctx, want.Version); err != nil {
+			if what, err = compareValue(ctx, want.Version); err != nil {
 				return "", err
 			}
 		}

@@ -53,6 +53,7 @@ type Version struct {
 	dsv.ImportedVersion
 	carried.Properties
 	Recoverable bool // it is imported as destroyed, although the source could undelete it
+	PaddedSize  int  // only a Cluster sets it; the value is not longer
 }
 
 // State is the progress of the import of a secret.
@@ -115,27 +116,23 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 	if len(s.History.Versions) == 0 {
 		return 0, s.copyMetadata(ctx)
 	}
-	var ops []dsv.Op
-	for _, v := range s.History.Versions {
-		op := v.Apply(dsv.Op{Import: &v.ImportedVersion})
-		op.JSON = op.JSON || s.History.JSON
-		if !v.Destroyed {
-			value, err := s.Source.Value(ctx, s.Name, v.Version)
-			if err != nil {
-				return 0, err
-			}
-			defer value.Wipe()
-			if value.Len() > dsv.MaxValue {
-				return 0, dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
-					s.Name+" has a version of more than 1 MiB, the limit for a secret: leave it out with --except")
-			}
-			op.Value = value
+	ops := s.History.ImportOps()
+	for i, op := range ops {
+		if !op.HasValue() {
+			continue
 		}
-		ops = append(ops, op)
+		value, err := s.Source.Value(ctx, s.Name, op.Import.Version)
+		if err != nil {
+			return 0, err
+		}
+		defer value.Wipe()
+		if value.Len() > dsv.MaxValue {
+			return 0, dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge,
+				s.Name+" has a version of more than 1 MiB, the limit for a secret: leave it out with --except")
+		}
+		ops[i].Value = value
 	}
-	ops[0].Metadata = s.History.attachChange()
 	last := &ops[len(ops)-1]
-	last.Metadata = s.History.metadata()
 	imported, err := s.Target.ImportHistory(ctx, s.Path, ops)
 	if dsv.KindOf(err) != dsv.KindDenied || !s.History.MaxOfMount || s.History.Limits.MaxVersions == 0 {
 		return imported, err
@@ -143,6 +140,19 @@ func (s *Secret) Copy(ctx context.Context) (int, error) {
 	last.Metadata.MaxVersions = nil
 	rest, err := s.Target.ImportHistory(ctx, s.Path, ops)
 	return imported + rest, err
+}
+
+// ImportOps returns an import for each version, still without key and value. The history must have a version.
+func (h History) ImportOps() (ops []dsv.Op) {
+	for _, v := range h.Versions {
+		v.Last = v.Version == h.last()
+		op := v.Apply(dsv.Op{Kind: dsv.OpImport, Import: &v.ImportedVersion})
+		op.JSON = op.JSON || h.JSON
+		ops = append(ops, op)
+	}
+	ops[0].Metadata = h.attachChange()
+	ops[len(ops)-1].Metadata = h.metadata()
+	return ops
 }
 
 // copyMetadata imports a secret that has only labels and limits. The target name must be unused.

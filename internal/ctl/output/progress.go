@@ -40,13 +40,16 @@ func ProgressOf(args []any) (Progress, bool) {
 	return p, ok
 }
 
-// Counter returns a function that counts n more pieces of work, and notes the progress if the work takes long. Its calls
-// must not overlap.
+// Counter returns a function that counts n more pieces of work, and notes the progress if the work takes long. It is
+// safe for concurrent use.
 func (note NoteFunc) Counter(verb string, total int) func(n int) {
 	p := Progress{Verb: verb, Total: total}
 	began := time.Now()
 	next := progressDelay
+	var mu sync.Mutex
 	return func(n int) {
+		mu.Lock()
+		defer mu.Unlock()
 		p.Done += n
 		p.Elapsed = time.Since(began)
 		endsBar := p.Done >= total && next > progressDelay

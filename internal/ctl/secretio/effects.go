@@ -9,7 +9,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 )
 
 // Override says that a write would hide a value which an environment takes from a lower layer.
@@ -35,7 +38,11 @@ func effectsOf(ctx context.Context, a *cmdutil.App, c *client.Client, change dsv
 		keys[p.NS] = append(keys[p.NS], p.Key)
 	}
 	byName := func(a, b dsv.Namespace) int { return strings.Compare(a.String(), b.String()) }
-	for _, ns := range slices.SortedFunc(maps.Keys(keys), byName) {
+	layers, err := a.PossibleLayers(ctx, c, slices.SortedFunc(maps.Keys(keys), byName))
+	if err != nil {
+		return nil, err
+	}
+	for _, ns := range layers {
 		if err := a.AnnounceChange(ctx, c, ns); err != nil {
 			return nil, err
 		}
@@ -97,21 +104,41 @@ func (o Override) Fault(p dsv.Path, advice string) dsv.Fault {
 
 // Equal returns the version in the lower layer of each override that would change no value.
 func (all Overrides) Equal(ctx context.Context, c *client.Client, valueOf func(dsv.Path) dsv.Secret) (map[dsv.Path]uint64, error) {
-	equal := map[dsv.Path]uint64{}
+	byLayer := map[dsv.Namespace][]dsv.Path{}
 	for p, o := range all {
-		if o.Unknown {
-			continue
+		if !o.Unknown {
+			byLayer[o.Layer] = append(byLayer[o.Layer], p)
 		}
-		found, err := c.Get(ctx, dsv.Path{NS: o.Layer, Key: p.Key}, nil)
-		if kind := dsv.KindOf(err); err != nil && kind != dsv.KindNotFound && kind != dsv.KindDenied {
+	}
+	equal := map[dsv.Path]uint64{}
+	for layer, paths := range byLayer {
+		lower, err := readIfThere(ctx, c, layer, lists.Map(paths, func(p dsv.Path) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: p.Key} }))
+		if err != nil {
 			return nil, err
 		}
-		if err == nil && found.Value.Equal(valueOf(p)) {
-			equal[p] = found.Version
+		for i, found := range lower {
+			if found.Version != 0 && found.Value.Equal(valueOf(paths[i])) {
+				equal[paths[i]] = found.Version
+			}
+			found.Value.Wipe()
 		}
-		found.Value.Wipe()
 	}
 	return equal, nil
+}
+
+// readIfThere reads in batches. A secret that is missing or denied gets the zero Found.
+func readIfThere(ctx context.Context, c *client.Client, ns dsv.Namespace, gets []dsv.Op) ([]dsv.Found, error) {
+	isAbsent := func(err error) bool { return dsv.KindOf(err) == dsv.KindNotFound || dsv.KindOf(err) == dsv.KindDenied }
+	if found, err := migrate.GetAll(ctx, c, ns, gets); !isAbsent(err) {
+		return found, err
+	}
+	return fanout.Map(ctx, fanout.Requests, gets, func(ctx context.Context, get dsv.Op) (dsv.Found, error) {
+		found, err := c.Get(ctx, dsv.Path{NS: ns, Key: get.Key}, nil)
+		if isAbsent(err) {
+			return dsv.Found{}, nil
+		}
+		return found, err
+	})
 }
 
 // PlanRemoval announces a delete, destroy, purge or move of secrets, and names the values that it uncovers. It returns a

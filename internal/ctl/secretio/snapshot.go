@@ -11,6 +11,8 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/resolve"
 	"github.com/dsvault/dsv/internal/ctl/transfer"
@@ -109,31 +111,34 @@ func statesAtOnce(ctx context.Context, c *client.Client, o resolve.Options, ns d
 func (o *ReadOptions) readPins(ctx context.Context, a *cmdutil.App, c *client.Client, pins map[dsv.Namespace][]pin) (Snapshot, error) {
 	all := Snapshot{}
 	alone := map[string]pin{}
-	count := output.NoteFunc(a.Note).Counter("read", len(slices.Concat(slices.Collect(maps.Values(pins))...)))
+	var batches [][]pin
 	for _, group := range pins {
-		var batched []pin
-		for _, p := range group {
-			// A batch is always strict, and has no labels.
-			if cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict {
-				batched = append(batched, p)
-			} else {
-				alone[p.name] = p
-			}
+		if cmp.Or(o.Consistency, dsv.Strict) == dsv.Strict { // A batch is always strict.
+			batches = slices.AppendSeq(batches, slices.Chunk(group, dsv.MaxBatchOps))
+			continue
 		}
-		for part := range slices.Chunk(batched, dsv.MaxBatchOps) {
-			results, err := readBatch(ctx, c, part)
-			if err != nil {
-				return nil, err
-			}
-			for i, found := range results {
-				found.Labels = part[i].labels
-				all[part[i].name] = part[i].named(found)
-			}
-			count(len(part))
+		for _, p := range group {
+			alone[p.name] = p
+		}
+	}
+	count := output.NoteFunc(a.Note).Counter("read", len(slices.Concat(batches...)))
+	results, err := fanout.Map(ctx, fanout.Batches, batches, func(ctx context.Context, batch []pin) ([]dsv.Found, error) {
+		gets := lists.Map(batch, func(p pin) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: p.path.Key, Version: p.version} })
+		found, err := migrate.GetAll(ctx, c, batch[0].path.NS, gets)
+		count(len(found))
+		return found, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, batch := range batches {
+		for j, found := range results[i] {
+			found.Labels = batch[j].labels // A batch has none.
+			all[batch[j].name] = batch[j].named(found)
 		}
 	}
 	var mu sync.Mutex
-	_, err := transfer.Gather(ctx, a.Note, slices.Collect(maps.Keys(alone)), func(ctx context.Context, name string) (dsv.Secret, error) {
+	_, err = transfer.Gather(ctx, a.Note, slices.Collect(maps.Keys(alone)), func(ctx context.Context, name string) (dsv.Secret, error) {
 		found, err := c.Get(ctx, alone[name].path, &dsv.ReadOptions{Version: alone[name].version, Consistency: o.Consistency})
 		mu.Lock()
 		defer mu.Unlock()
@@ -141,19 +146,4 @@ func (o *ReadOptions) readPins(ctx context.Context, a *cmdutil.App, c *client.Cl
 		return found.Value, err
 	})
 	return all, err
-}
-
-// readBatch reads versions of one namespace. It halves a batch whose values are too large together.
-func readBatch(ctx context.Context, c *client.Client, pins []pin) ([]dsv.Found, error) {
-	gets := lists.Map(pins, func(p pin) dsv.Op { return dsv.Op{Kind: dsv.OpGet, Key: p.path.Key, Version: p.version} })
-	got, err := c.Batch(ctx, pins[0].path.NS, gets, nil)
-	if dsv.KindOf(err) != dsv.KindTooLarge || len(pins) == 1 {
-		return got.Found, err
-	}
-	first, err := readBatch(ctx, c, pins[:len(pins)/2])
-	if err != nil {
-		return nil, err
-	}
-	second, err := readBatch(ctx, c, pins[len(pins)/2:])
-	return append(first, second...), err
 }

@@ -16,18 +16,22 @@ func faultOf(p dsv.Path, code dsv.Code, format string, args ...any) *dsv.Fault {
 // collectFaults is like forEach, but continues after an item has a fault, and returns all faults.
 func collectFaults[T any](
 	ctx context.Context, note output.NoteFunc, verb string, items []T, do func(context.Context, T) (*dsv.Fault, error),
-) (faults []dsv.Fault, _ error) {
+) ([]dsv.Fault, error) {
 	found := make([]*dsv.Fault, len(items))
 	err := forEach(ctx, note, verb, len(items), func(ctx context.Context, i int) (err error) {
 		found[i], err = do(ctx, items[i])
 		return err
 	})
+	return presentFaults(found), err
+}
+
+func presentFaults(found []*dsv.Fault) (faults []dsv.Fault) {
 	for _, fault := range found {
 		if fault != nil {
 			faults = append(faults, *fault)
 		}
 	}
-	return faults, err
+	return faults
 }
 
 // refusal returns the error for one or more faults. The first fault determines the error's kind.

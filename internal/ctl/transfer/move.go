@@ -12,7 +12,7 @@ import (
 
 // Run moves what Plan has found. It purges no secret before all are copied and compared.
 func (m *Move) Run(ctx context.Context) error {
-	faults, err := collectFaults(ctx, m.Note, "copied", m.Secrets, copyAndCompare)
+	faults, err := m.inGroups(ctx, "copied", m.Secrets, (*moveGroup).copy)
 	if err != nil {
 		return m.interrupted(err)
 	}
@@ -22,7 +22,12 @@ func (m *Move) Run(ctx context.Context) error {
 	if err := m.Records.Store(ctx, m.Client, m.Note, false); err != nil {
 		return m.interrupted(err)
 	}
-	if faults, err = rotationRecordsFirst(ctx, m.Note, "moved", m.Secrets, m.numRotationRecords, purgeSource); err != nil {
+	// A rotation record can be found only through its secret, so this order lets an interrupted move be repeated.
+	faults, err = m.inGroups(ctx, "moved", m.Secrets[:m.numRotationRecords], (*moveGroup).purge)
+	if err == nil && len(faults) == 0 {
+		faults, err = m.inGroups(ctx, "moved", m.Secrets[m.numRotationRecords:], (*moveGroup).purge)
+	}
+	if err != nil {
 		return m.interrupted(err)
 	}
 	if len(faults) == 0 && m.movesNamespace() {
@@ -63,19 +68,22 @@ func copyAndCompare(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 		return nil, err
 	}
 	difference, err := s.Compare(ctx)
-	if err != nil || difference == "" {
-		return nil, err
+	return s.faultOfDifference(difference), err
+}
+
+func (s *MovedSecret) faultOfDifference(difference string) *dsv.Fault {
+	if difference == "" {
+		return nil
 	}
-	return faultOf(s.Path, dsv.CodeVersionMismatch, "is not the same as %s: %s. %s", s.From, difference, keepOneAdvice), nil
+	return faultOf(s.Path, dsv.CodeVersionMismatch, "is not the same as %s: %s. %s", s.From, difference, keepOneAdvice)
 }
 
 func sameHistory(a, b migrate.History) bool {
 	return a.Origin != nil && a.Labels == b.Labels && a.Limits == b.Limits && reflect.DeepEqual(a.Versions, b.Versions)
 }
 
-// purgeSource purges the old name.
-// The purge is conditional, so the log rejects it if the secret has changed since the plan.
-func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
+// checkCopy returns a fault if the copy of a secret is gone.
+func checkCopy(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	there, err := s.targetHistory(ctx)
 	if err != nil {
 		return nil, err
@@ -85,11 +93,17 @@ func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	if copyIsGone {
 		return faultOf(s.From, dsv.CodeVersionMismatch, "stays, because its copy %s was purged meanwhile", s.Path), nil
 	}
+	return nil, nil
+}
+
+// purgeSource purges the old name.
+// The purge is conditional, so the log rejects it if the secret has changed since the plan.
+func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	options := &client.WriteOptions{IfUnchangedSince: &s.History.Origin.Metadata.Position}
-	if versions > 0 { // A restore must know that the values were moved, and not destroyed.
+	if len(s.History.Versions) > 0 { // A restore must know that the values were moved, and not destroyed.
 		options.MovedTo = s.Path
 	}
-	_, err = s.Target.Purge(ctx, s.From, options)
+	_, err := s.Target.Purge(ctx, s.From, options)
 	switch dsv.CodeOf(err) {
 	case dsv.CodeVersionMismatch:
 		return faultOf(s.From, dsv.CodeVersionMismatch, "has changed since it was copied to %s, so both stay. %s", s.Path, keepOneAdvice), nil
@@ -101,7 +115,7 @@ func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 
 // leftBehind returns a fault for each secret that remains in source. It includes deleted secrets only if deleted is true.
 func leftBehind(ctx context.Context, source migrate.Cluster, deleted bool) (faults []dsv.Fault, _ error) {
-	listed, err := source.List(ctx, dsv.ListOptions{Deleted: deleted})
+	listed, err := source.Survey(ctx, dsv.ListOptions{Deleted: deleted})
 	for _, l := range listed {
 		faults = append(faults, *faultOf(l.Path, dsv.CodeVersionMismatch, "was written meanwhile: stop its writer, and run the command again"))
 	}

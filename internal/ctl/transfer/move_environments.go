@@ -3,10 +3,12 @@ package transfer
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/output"
+	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
 // findEnvironments plans the records for a move of namespaces. The environments among them get their new names, and
@@ -56,7 +58,11 @@ func (m *Move) findHeirs(ctx context.Context, environments []dsv.Inheritance) (h
 	for _, e := range environments {
 		layers[e.Namespace] = true
 	}
-	for layer := range layers {
+	possible, err := preflight.PossibleLayers(ctx, m.Client, slices.Collect(maps.Keys(layers)))
+	if err != nil {
+		return nil, err
+	}
+	for _, layer := range possible {
 		users, err := m.Client.Environments(ctx, dsv.EnvironmentsOptions{Layer: layer})
 		if err != nil {
 			return nil, err

@@ -42,6 +42,10 @@ type Move struct {
 type MovedSecret struct {
 	migrate.Secret
 	From dsv.Path
+
+	isFree     bool          // a complete list of the target lacks the new name
+	after      string        // a key that comes before its own in both namespaces, or ""
+	comparedAt *dsv.Position // of the target, if its group has found the copy to be the same
 }
 
 func (m *Move) source() migrate.Cluster {
@@ -75,8 +79,10 @@ func (m *Move) Plan(ctx context.Context) error {
 	}
 	m.numRotationRecords = len(records)
 	m.Secrets = append(records, m.Secrets...)
-	sources := lists.Map(m.Secrets, func(s *MovedSecret) dsv.Path { return s.From })
-	if err := locksOf(m.Client).requireUnlocked(ctx, sources, "nothing was moved"); err != nil {
+	locked := lists.FilterMap(m.Secrets, func(s *MovedSecret) (dsv.Path, bool) {
+		return s.From, s.History.Origin.Metadata.Effective.NoDestroy
+	})
+	if err := locksOf(m.Client).requireUnlocked(ctx, locked, "nothing was moved"); err != nil {
 		return err
 	}
 	return m.findWarnings(ctx)
@@ -135,6 +141,29 @@ func (m *Move) findSecrets(ctx context.Context) error {
 		}
 		add(name, from, to)
 	}
+	for i, s := range m.Secrets {
+		if i > 0 && m.Secrets[i-1].From.NS == s.From.NS {
+			s.after = m.Secrets[i-1].From.Key.String()
+		}
+	}
+	return m.findFreeNames(ctx)
+}
+
+// findFreeNames lists the target if the token may list all of it, so that only the names in use need a closer look.
+func (m *Move) findFreeNames(ctx context.Context) error {
+	view, err := preflight.FetchProtection(ctx, m.Client)
+	if err != nil || requireListAll(m.Rights, m.To.NS, m.Below) != nil || len(view.Hidden(m.To.NS.String())) > 0 {
+		return err
+	}
+	target := migrate.Cluster{Client: m.Client, Namespace: m.To.NS.String(), Below: m.Below}
+	listed, err := target.Survey(ctx, dsv.ListOptions{Deleted: true})
+	if err != nil {
+		return nil // The look at each name says what is wrong.
+	}
+	inUse := lists.Set(lists.Map(listed, func(l migrate.Listed) dsv.Path { return l.Path }))
+	for _, s := range m.Secrets {
+		s.isFree = !inUse[s.Path]
+	}
 	return nil
 }
 
@@ -187,6 +216,10 @@ func (s *MovedSecret) targetHistory(ctx context.Context) (migrate.History, error
 
 // inspectTarget accepts a new name that is free, or that holds a copy from an earlier run.
 func (s *MovedSecret) inspectTarget(ctx context.Context) (*dsv.Fault, error) {
+	if s.isFree {
+		s.State = migrate.New
+		return nil, nil
+	}
 	there, err := s.targetHistory(ctx)
 	switch {
 	case err != nil:

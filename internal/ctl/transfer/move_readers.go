@@ -6,10 +6,13 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 )
 
@@ -22,16 +25,20 @@ func (m *Move) warnOfReaders(ctx context.Context) error {
 			"To see who gains or loses access, you need an ordinary token with the observe right")
 		return nil
 	}
+	groups := m.withEqualReaders(ctx, m.Secrets[m.numRotationRecords:])
 	var mu sync.Mutex
 	gained := map[*MovedSecret][]string{}
 	lost := map[*MovedSecret][]string{}
-	_, err := collectFaults(ctx, m.Note, "checked", m.Secrets[m.numRotationRecords:], func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
-		before, after, err := m.readersAround(ctx, s)
+	err := forEach(ctx, m.Note, "checked", len(groups), func(ctx context.Context, i int) error {
+		before, after, err := m.readersAround(ctx, groups[i][0])
+		added, removed := addedReaders(before, after), addedReaders(after, before)
 		mu.Lock()
 		defer mu.Unlock()
-		gained[s] = addedReaders(before, after)
-		lost[s] = addedReaders(after, before)
-		return nil, err
+		for _, s := range groups[i] {
+			gained[s] = added
+			lost[s] = removed
+		}
+		return err
 	})
 	if err != nil {
 		return err
@@ -44,6 +51,56 @@ func (m *Move) warnOfReaders(ctx context.Context) error {
 		m.Costs = append(m.Costs, fmt.Sprintf("%s loses access to %s. If it needs that, first grant it the new name", reader, names))
 	}
 	return nil
+}
+
+// withEqualReaders groups the secrets that no rule can tell apart, under their old names or their new ones.
+func (m *Move) withEqualReaders(ctx context.Context, secrets []*MovedSecret) [][]*MovedSecret {
+	stems := []string{""}
+	if len(secrets) > fanout.Requests {
+		stems = m.keyStems(ctx)
+	}
+	groups := map[[2]dsv.Path][]*MovedSecret{}
+	for _, s := range secrets {
+		names := [2]dsv.Path{s.From, s.Path}
+		for i, p := range names {
+			if !slices.ContainsFunc(stems, func(stem string) bool { return strings.HasPrefix(p.Key.String(), stem) }) {
+				names[i].Key = dsv.Key{}
+			}
+		}
+		groups[names] = append(groups[names], s)
+	}
+	return slices.Collect(maps.Values(groups))
+}
+
+// keyStems returns how the keys begin that any rule names. If it cannot list the rules, every key may be named.
+func (m *Move) keyStems(ctx context.Context) []string {
+	policy, err := m.Observer.Policy(ctx)
+	if err != nil {
+		return []string{""}
+	}
+	tokens, err := m.Observer.FindTokens(ctx)
+	if err != nil {
+		return []string{""}
+	}
+	var patterns []string
+	for _, role := range policy.Roles {
+		patterns = append(patterns, lists.Map(role.Rules, func(r dsv.Rule) string { return r.Prefix })...)
+	}
+	for _, token := range tokens {
+		patterns = append(patterns, token.Prefixes...)
+	}
+	return keyStemsOf(patterns)
+}
+
+// keyStemsOf returns each key in the patterns and their exceptions, up to its wildcard or variable.
+func keyStemsOf(patterns []string) []string {
+	stems := map[string]bool{}
+	for word := range strings.FieldsSeq(strings.Join(patterns, " ")) {
+		if _, key, hasKey := strings.Cut(word, ":"); hasKey {
+			stems[key[:strings.IndexAny(key+"*", "*{")]] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(stems))
 }
 
 // byReader yields each of the readers in order, with some of the new names of its secrets.

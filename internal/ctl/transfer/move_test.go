@@ -65,6 +65,13 @@ func TestMovesAndRemovals(t *testing.T) {
 		"opposite moves":     moves.oppositeMoves,
 		"writes after plans": moves.writesAfterPlans,
 		"replaced secrets":   moves.replacedSecrets,
+
+		"group of each state":  moves.groupOfEachState,
+		"group's requests":     moves.groupSharesRequests,
+		"group's disturbances": moves.groupDisturbances,
+		"group after a write":  moves.groupWithAWriteAfterThePlan,
+		"removals in batches":  moves.removalsInBatches,
+		"surveys":              moves.surveys,
 	} {
 		t.Run(name, func(t *testing.T) { test(moves{t, m.c, auth.CallerWith(me.Rules)}) })
 	}

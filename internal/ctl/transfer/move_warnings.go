@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/protocol/attachment"
 )
@@ -94,16 +95,19 @@ func mountOf(mounts []dsv.Mount, ns dsv.Namespace) dsv.Mount {
 // warnOfLimits warns of each effective limit that will change, because the limits of a namespace do not
 // move with its secrets.
 func (m *Move) warnOfLimits(ctx context.Context) error {
+	targets := namespacesOf(lists.Map(m.Secrets, func(s *MovedSecret) dsv.Path { return s.Path }))
+	limits, err := fanout.Map(ctx, fanout.Requests, targets, func(ctx context.Context, ns dsv.Namespace) (dsv.NamespaceLimits, error) {
+		return m.Client.Limits(ctx, ns, nil)
+	})
+	if err != nil {
+		return err
+	}
 	inherited := map[dsv.Namespace]dsv.Limits{}
+	for i, ns := range targets {
+		inherited[ns] = limits[i].Effective
+	}
 	affected := map[string][]*migrate.Secret{}
 	for _, s := range m.Secrets {
-		if _, known := inherited[s.Path.NS]; !known {
-			limits, err := m.Client.Limits(ctx, s.Path.NS, nil)
-			if err != nil {
-				return err
-			}
-			inherited[s.Path.NS] = limits.Effective
-		}
 		after := combineLimits(s.History.Limits, inherited[s.Path.NS])
 		for _, change := range limitChanges(s.History.Origin.Metadata.Effective, after) {
 			affected[change] = append(affected[change], &s.Secret)

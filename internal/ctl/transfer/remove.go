@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -10,10 +11,14 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
+
+// removalsInBatch is small, since a node of release 0.6 takes quadratic time for the purges that it applies together.
+const removalsInBatch = 64
 
 // Removal deletes or purges all secrets in and below a namespace. A purge includes their rotation records.
 // Call Plan, and then Run.
@@ -29,6 +34,7 @@ type Removal struct {
 
 	numRotationRecords int        // how many of the first Secrets are rotation records outside the namespace
 	mu                 sync.Mutex // guards Since
+	done               atomic.Int64
 }
 
 func (r *Removal) tree() migrate.Cluster {
@@ -92,38 +98,71 @@ func (r *Removal) Plan(ctx context.Context) error {
 
 // Run removes what Plan has found. A secret that was written since then stays, and makes it fail.
 func (r *Removal) Run(ctx context.Context) error {
-	var done atomic.Int64
-	faults, err := rotationRecordsFirst(ctx, r.Note, r.Outcome(), r.Secrets, r.numRotationRecords, func(ctx context.Context, l migrate.Listed) (*dsv.Fault, error) {
-		switch written, err := r.remove(ctx, l); {
-		case dsv.CodeOf(err) == dsv.CodeVersionMismatch:
-			return faultOf(l.Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays"), nil
-		case err != nil && dsv.CodeOf(err) != dsv.CodeNotFound:
-			return nil, err
-		case err == nil && !r.Purge && !l.Deleted: // The interval of an expired secret has ended earlier.
-			r.updateSince(written.PreviousValidTo)
-		}
-		done.Add(1)
-		return nil, nil
-	})
+	faults, err := r.removeAll(ctx, r.Secrets[:r.numRotationRecords]) // A rotation record is found only through its secret.
+	if err == nil && len(faults) == 0 {
+		faults, err = r.removeAll(ctx, r.Secrets[r.numRotationRecords:])
+	}
 	if err == nil && len(faults) == 0 {
 		faults, err = leftBehind(ctx, r.tree(), r.Purge)
 	}
 	if err != nil {
-		r.Note("%d of %d were %s before this error. Run the same command again for the rest", done.Load(), len(r.Secrets), r.Outcome())
+		r.Note("%d of %d were %s before this error. Run the same command again for the rest", r.done.Load(), len(r.Secrets), r.Outcome())
 		return err
 	}
 	if len(faults) > 0 {
-		return refusal(faults, fmt.Sprintf("%s %s, and left %d", r.Outcome(), output.Pluralize(int(done.Load()), "secret"), len(faults)))
+		return refusal(faults, fmt.Sprintf("%s %s, and left %d", r.Outcome(), output.Pluralize(int(r.done.Load()), "secret"), len(faults)))
 	}
 	return nil
 }
 
-func (r *Removal) remove(ctx context.Context, l migrate.Listed) (dsv.Written, error) {
-	remove := r.Client.Delete
-	if r.Purge {
-		remove = r.Client.Purge
+func (r *Removal) removeAll(ctx context.Context, secrets []migrate.Listed) ([]dsv.Fault, error) {
+	count := r.Note.Counter(r.Outcome(), len(secrets))
+	var batches [][]migrate.Listed
+	for _, batch := range inBatches(secrets, func(l migrate.Listed) (dsv.Namespace, int) { return l.Path.NS, 0 }) {
+		batches = slices.AppendSeq(batches, slices.Chunk(batch, removalsInBatch))
 	}
-	return remove(ctx, l.Path, &client.WriteOptions{IfUnchangedSince: &l.Position})
+	faults, err := fanout.Map(ctx, fanout.Batches, batches, func(ctx context.Context, batch []migrate.Listed) ([]dsv.Fault, error) {
+		faults, err := r.remove(ctx, batch)
+		if err == nil {
+			count(len(batch))
+		}
+		return faults, err
+	})
+	return slices.Concat(faults...), err
+}
+
+// remove removes secrets of one namespace. It halves a batch that one of them has failed, so that the others still go.
+func (r *Removal) remove(ctx context.Context, batch []migrate.Listed) ([]dsv.Fault, error) {
+	kind := dsv.OpDelete
+	if r.Purge {
+		kind = dsv.OpPurge
+	}
+	ops := lists.Map(batch, func(l migrate.Listed) dsv.Op {
+		return dsv.Op{Kind: kind, Key: l.Path.Key, IfUnchangedSince: l.Position.String()}
+	})
+	result, err := r.Client.Batch(ctx, batch[0].Path.NS, ops, nil)
+	hasChanged := dsv.CodeOf(err) == dsv.CodeVersionMismatch
+	isGone := dsv.CodeOf(err) == dsv.CodeNotFound
+	switch {
+	case (hasChanged || isGone) && len(batch) > 1:
+		first, err := r.remove(ctx, batch[:len(batch)/2])
+		if err != nil {
+			return nil, err
+		}
+		second, err := r.remove(ctx, batch[len(batch)/2:])
+		return append(first, second...), err
+	case hasChanged:
+		return []dsv.Fault{*faultOf(batch[0].Path, dsv.CodeVersionMismatch, "has changed since it was listed, so it stays")}, nil
+	case err != nil && !isGone:
+		return nil, err
+	}
+	for i, written := range result.Written {
+		if !r.Purge && !batch[i].Deleted { // The interval of an expired secret has ended earlier.
+			r.updateSince(written.PreviousValidTo)
+		}
+	}
+	r.done.Add(int64(len(batch)))
+	return nil, nil
 }
 
 func (r *Removal) updateSince(at dsv.Time) {

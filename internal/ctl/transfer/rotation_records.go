@@ -131,7 +131,7 @@ func (r RotationRecords) outside(ctx context.Context, tree migrate.Cluster, secr
 // Unprotected finds the rotation records of the secrets under prefix.
 // It returns those that protected does not cover, and the prefixes that would cover them.
 func (r RotationRecords) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
-	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
+	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.Survey(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -150,20 +150,6 @@ func (r RotationRecords) Unprotected(ctx context.Context, prefix string, protect
 		}
 	}
 	return records, missing, nil
-}
-
-// rotationRecordsFirst is like collectFaults, but finishes the first items, which are rotation records, before it
-// starts on the rest. A rotation record can be found only through its secret, so this order lets an interrupted
-// command be repeated.
-func rotationRecordsFirst[T any](
-	ctx context.Context, note output.NoteFunc, verb string, items []T, records int, do func(context.Context, T) (*dsv.Fault, error),
-) ([]dsv.Fault, error) {
-	if records > 0 {
-		if faults, err := collectFaults(ctx, note, verb, items[:records], do); err != nil || len(faults) > 0 {
-			return faults, err
-		}
-	}
-	return collectFaults(ctx, note, verb, items[records:], do)
 }
 
 // findRotationRecords returns a move for the rotation record of each inspected secret that has one.

@@ -6,10 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
@@ -47,6 +49,8 @@ type planRequest struct {
 	ns      dsv.Namespace
 	size    int
 	labeled int
+
+	firstRow int // its place in Plan.Rows
 }
 
 // Check does a dry run for all secrets, so that a fault leaves nothing half done.
@@ -105,15 +109,26 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 	vacated := map[dsv.Path]string{}
 	var faults []dsv.Fault
 	count := t.Note.Counter("checked", len(all))
-	for _, q := range parts {
+	answers, err := fanout.Map(ctx, fanout.Batches, parts, func(ctx context.Context, q *planRequest) (dsv.Env, error) {
 		try := q.EnvRequest
+		try.DryRun = true
+		try.Text = slices.Clone(try.Text)
 		for _, v := range q.Values { // A read of version 1 shows whether the secret has ever existed.
-			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+q.ns.String()+":"+v.Key.String()+"@1)\n"...), true
+			try.Text = append(try.Text, "_=secret("+q.ns.String()+":"+v.Key.String()+"@1)\n"...)
 		}
 		got, err := preflight.Env(ctx, t.Client, t.Note, q.ns, try)
 		if err != nil || len(got.References) != 2*len(q.Values) {
-			return nil, cmp.Or(err, error(resolve.ErrOtherFile))
+			return got, cmp.Or(err, error(resolve.ErrOtherFile))
 		}
+		count(len(q.Values))
+		return got, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for n, q := range parts {
+		got := answers[n]
+		q.firstRow = len(rows)
 		for i, v := range q.Values {
 			r, first := got.References[i], dsv.Code(got.References[len(q.Values)+i].State)
 			r.Reference = dsv.Path{NS: q.ns, Key: v.Key}.String()
@@ -131,7 +146,6 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 				faults = append(faults, f)
 			}
 		}
-		count(len(q.Values))
 	}
 	if len(faults) > 0 {
 		return nil, dotenv.Refusal(from, faults)
@@ -173,18 +187,25 @@ func withoutLabels(labels dsv.Labels, names ...string) dsv.Labels {
 // A secret that already has its value is skipped, so an interrupted run can be repeated.
 func (p *Plan) Store(ctx context.Context) error {
 	t := p.target
-	count, done := t.Note.Counter("stored", len(p.Rows)), 0
-	for _, q := range p.requests {
+	count := t.Note.Counter("stored", len(p.Rows))
+	var done atomic.Int64
+	// A failure lets the requests under way end, so that their outcome is known.
+	err := fanout.Each(ctx, fanout.Batches, len(p.requests), func(_ context.Context, n int) error {
+		q := p.requests[n]
 		stored, err := preflight.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
 		if err != nil {
-			t.Note("%d of %d were done before this error. Run the same command again to continue", done, len(p.Rows))
 			return err
 		}
 		for i := range min(len(q.Values), len(stored.References)) {
-			p.Rows[done+i].Version = stored.References[i].Version
+			p.Rows[q.firstRow+i].Version = stored.References[i].Version
 		}
-		done += len(q.Values)
+		done.Add(int64(len(q.Values)))
 		count(len(q.Values))
+		return nil
+	})
+	if err != nil {
+		t.Note("%d of %d were done before this error. Run the same command again to continue", done.Load(), len(p.Rows))
+		return err
 	}
 	resolve.ReportStored(t.Note, p.Rows, cmp.Or(t.Namespace, "/"))
 	p.reportKeptExpiries()

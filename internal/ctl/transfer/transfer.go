@@ -7,11 +7,9 @@ import (
 	"context"
 	"path"
 	"strings"
-	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
@@ -43,25 +41,14 @@ func namespaceOf(name string) dsv.Namespace {
 
 // forEach calls do for 0 to n-1, a few at a time, and shows the progress. It stops at the first error.
 func forEach(ctx context.Context, note output.NoteFunc, verb string, n int, do func(ctx context.Context, i int) error) error {
-	var mu sync.Mutex
 	count := note.Counter(verb, n)
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(8)
-	for i := range n {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if err := do(ctx, i); err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			count(1)
-			return nil
-		})
-	}
-	return group.Wait()
+	return fanout.Each(ctx, fanout.Requests, n, func(ctx context.Context, i int) error {
+		if err := do(ctx, i); err != nil {
+			return err
+		}
+		count(1)
+		return nil
+	})
 }
 
 // Gather gets the value of each name, a few at a time, and shows the progress. A value without bytes is left out.

@@ -4,13 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
@@ -34,7 +38,8 @@ type Undo struct {
 	Steps  []Step   // The plan sets them, sorted by namespace.
 	Before dsv.Time // Run sets it to the last instant before its first write.
 
-	shortened int // values to which a limit has given an earlier expiry than their steps name
+	mu        sync.Mutex // guards Before and shortened
+	shortened int        // values to which a limit has given an earlier expiry than their steps name
 }
 
 // Writes returns the steps that change something.
@@ -54,7 +59,7 @@ func inBatches[T any](items []T, describe func(T) (dsv.Namespace, int)) (batches
 	bytes := 0
 	for _, item := range items {
 		ns, size := describe(item)
-		if ns != open || len(batches[len(batches)-1]) == dsv.MaxBatchOps || bytes+size > dsv.MaxBatchBytes {
+		if len(batches) == 0 || ns != open || len(batches[len(batches)-1]) == dsv.MaxBatchOps || bytes+size > dsv.MaxBatchBytes {
 			batches = append(batches, nil)
 			open = ns
 			bytes = 0
@@ -86,16 +91,28 @@ func (u *Undo) Run(ctx context.Context) error {
 	}
 	total := len(u.Writes())
 	count := u.Note.Counter("changed", total)
-	done := 0
+	var done atomic.Int64
+	namespaces := map[dsv.Namespace][][]Step{}
 	for _, steps := range u.Transactions() {
-		if err := u.commit(ctx, steps); err != nil {
-			if done > 0 {
-				u.Note("%d of %d were done before this error", done, total)
+		namespaces[steps[0].Path.NS] = append(namespaces[steps[0].Path.NS], steps)
+	}
+	order := slices.SortedFunc(maps.Keys(namespaces), func(a, b dsv.Namespace) int { return strings.Compare(a.String(), b.String()) })
+	// A failure lets the namespaces under way end, so that their outcome is known.
+	err := fanout.Each(ctx, fanout.Batches, len(order), func(_ context.Context, i int) error {
+		for _, steps := range namespaces[order[i]] {
+			if err := u.commit(ctx, steps); err != nil {
+				return err
 			}
-			return err
+			done.Add(int64(len(steps)))
+			count(len(steps))
 		}
-		done += len(steps)
-		count(len(steps))
+		return nil
+	})
+	if err != nil {
+		if done.Load() > 0 {
+			u.Note("%d of %d were done before this error", done.Load(), total)
+		}
+		return err
 	}
 	if u.shortened > 0 {
 		u.Note("WARNING: a TTL limit has set a new expiry on %s: dsvctl secret list shows when", output.Pluralize(u.shortened, "secret"))
@@ -121,6 +138,8 @@ func (u *Undo) commit(ctx context.Context, steps []Step) error {
 		}
 		return changedMeanwhile(changed, "this transaction changed nothing")
 	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
 	for i, w := range result.Written {
 		if ops[i].Kind != dsv.OpDelete && !w.Expires.IsZero() && !w.Expires.Equal(ops[i].Expires.Time) {
 			u.shortened++
