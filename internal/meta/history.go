@@ -314,10 +314,14 @@ func CompromisedBeforePurge(tx store.Txn, p dsv.Partition, path dsv.Path) (most 
 	return most, err
 }
 
-// ShareSets returns the share sets of a secret's versions whose numbers exceed after, limit at most.
+// ShareSets returns the share sets of the versions of a secret that follow the number after, limit at most.
 func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit int) (sets []dsv.ShareSet, err error) {
-	items, _, err := tx.Scan(versionPrefix(p, path), store.Page{After: versionKey(p, path, after), Limit: limit})
-	for _, it := range items {
+	// In Badger, each scan sorts all that its transaction has written, so one for each purge would take quadratic time.
+	for n := after + 1; len(sets) < limit; n++ {
+		it := store.Row{Key: versionKey(p, path, n)}
+		if it.Value, err = store.Value(tx, it.Key); err != nil || it.Value == nil {
+			return sets, err
+		}
 		row, err := unmarshal[metapb.VersionRow](it)
 		if err != nil {
 			return nil, err
@@ -328,7 +332,7 @@ func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit
 		}
 		sets = append(sets, set)
 	}
-	return sets, err
+	return sets, nil
 }
 
 // eachSecret calls visit for each secret of a partition in the order of their keys, with its stored and its decoded row.

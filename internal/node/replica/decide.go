@@ -213,7 +213,7 @@ func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *
 			return err
 		}
 	}
-	if !keeps && s.keepsAny(out) {
+	if !keeps && versions.After > o.PurgedTo && s.keepsAny(out) {
 		first, err := state.FirstKept(tx, versions.Partition, versions.Path)
 		if err != nil {
 			return err
