@@ -334,9 +334,10 @@ bench-audit: ## reads in turn with the revision before the audit log, and querie
 bench-end-to-end: ## reads, writes and dsvctl run, in turn with the ordinary mode
 	go test -vet=off -run '^$$' -bench . -benchtime 9x ./tests/security/endtoend
 
-.PHONY: bench-tenants
-bench-tenants: ## 5,000 tenants with a namespace each, and as keys of one: docs/guide/tenants.md
-	go test -vet=off -run '^$$' -bench . -benchtime 1x ./tests/bench/tenants
+.PHONY: bench-wide
+bench-wide: ## each feature through each interface, relative to a batch (pip, Node.js); BENCHFLAGS=-h lists the options
+	python3 -m pip install --quiet --upgrade --target .build/bench-wide ./sdk/python $$(tests/kit/pinned.sh pip httpx2)
+	PYTHONPATH=$(CURDIR)/.build/bench-wide go run ./tests/bench/wide $(BENCHFLAGS)
 
 .PHONY: bench-watch
 bench-watch: ## 1,000 watchers of 10,000 secrets, for each kind of watch: docs/design/performance.md
