@@ -5,8 +5,9 @@
 // knows, through the [Recorder] of each request.
 //
 // An [Entry] is folded with its repetitions (fold.go, journal.go), charged to its caller's budget (budget.go),
-// and appended to the node's hash chain (writer.go, package chain). [Log.Serve] answers the queries of package query,
-// which joins the records of all nodes. Each node keeps signed heads of the other nodes' chains (witness.go).
+// and appended to the node's hash chain (writer.go, package chain), in one write with those of other requests
+// (group.go, batch.go). [Log.Serve] answers the queries of package query, which joins the records of all nodes.
+// Each node keeps signed heads of the other nodes' chains (witness.go).
 //
 // So that records survive the loss of a disk, each node sends its chain to another member (sender.go), which keeps a
 // copy (copies.go). A node's inventory (inventory.go) lists the chains that it has, and its backups take them all

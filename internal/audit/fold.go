@@ -2,7 +2,7 @@ package audit
 
 import (
 	"cmp"
-	"maps"
+	"hash/maphash"
 	"slices"
 	"sync"
 	"time"
@@ -50,6 +50,11 @@ type foldKey struct {
 	summed bool
 }
 
+var foldSeed = maphash.MakeSeed()
+
+// hash returns the number by which the key's fold is found.
+func (k *foldKey) hash() uint64 { return maphash.Comparable(foldSeed, *k) }
+
 // foldSubject is the part of a foldKey that differs between the secrets that one caller reads.
 type foldSubject struct {
 	path    dsv.Path
@@ -70,6 +75,11 @@ func (k foldKey) split() (foldKey, foldSubject) {
 type foldID struct {
 	shared  *foldKey // from foldSet.shared
 	subject foldSubject
+}
+
+func (id *foldID) standsFor(key *foldKey) bool {
+	shared, subject := key.split()
+	return id.subject == subject && *id.shared == shared
 }
 
 // fold counts the repetitions of a record within a window. The first occurrence is written at once, and the count
@@ -104,7 +114,8 @@ type foldSet struct {
 	window
 	journal *journal             // nil unless the window is long
 	shared  map[foldKey]*foldKey // keys without a subject
-	index   map[foldID]int       // in folds
+	index   map[uint64]int       // in ids and folds, by the hash of the key
+	ids     []foldID             // is only appended to
 	folds   []fold               // in the order of their records
 }
 
@@ -121,10 +132,9 @@ type folds struct {
 }
 
 // find returns the fold that counts a repetition now. It must be called with mu.
-func (fs *folds) find(key *foldKey, now int64) (foldRef, bool) {
-	shared, subject := key.split()
+func (fs *folds) find(key *foldKey, hash uint64, now int64) (foldRef, bool) {
 	for _, s := range fs.open {
-		if i, ok := s.index[foldID{s.shared[shared], subject}]; ok && s.has(now) {
+		if i, ok := s.index[hash]; ok && s.has(now) && s.ids[i].standsFor(key) {
 			return foldRef{s, i}, true
 		}
 	}
@@ -133,10 +143,10 @@ func (fs *folds) find(key *foldKey, now int64) (foldRef, bool) {
 
 // repeat adds n occurrences to the fold of key, and returns the sequence number of its record. ok is false unless the
 // operating system already has an occurrence of this minute.
-func (fs *folds) repeat(key *foldKey, n uint64, now int64) (sequence uint64, ok bool) {
+func (fs *folds) repeat(key *foldKey, hash, n uint64, now int64) (sequence uint64, ok bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	ref, ok := fs.find(key, now)
+	ref, ok := fs.find(key, hash, now)
 	if !ok {
 		return 0, false
 	}
@@ -149,10 +159,10 @@ func (fs *folds) repeat(key *foldKey, n uint64, now int64) (sequence uint64, ok 
 }
 
 // findLong returns the long fold of a key.
-func (fs *folds) findLong(key *foldKey, now int64) (foldRef, bool) {
+func (fs *folds) findLong(key *foldKey, hash uint64, now int64) (foldRef, bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	ref, ok := fs.find(key, now)
+	ref, ok := fs.find(key, hash, now)
 	return ref, ok && ref.set.isLong()
 }
 
@@ -190,28 +200,30 @@ func (fs *folds) setOf(w window) *foldSet {
 
 // begin opens the set of a window.
 func (fs *folds) begin(w window, j *journal) *foldSet {
-	s := &foldSet{window: w, journal: j, shared: map[foldKey]*foldKey{}, index: map[foldID]int{}}
+	s := &foldSet{window: w, journal: j, shared: map[foldKey]*foldKey{}, index: map[uint64]int{}}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.open = append(slices.Clip(fs.open), s)
 	return s
 }
 
-// add opens the fold of a record that was written. One write may have the same record twice. The first fold then
-// stays, since it may already have repetitions.
-func (fs *folds) add(s *foldSet, key *foldKey, r *auditpb.Record, sequence uint64) {
+// add opens the fold of a record that was written. If another key has the same hash, its fold stays, and each
+// occurrence of this key gets a record.
+func (fs *folds) add(s *foldSet, key *foldKey, hash uint64, r *auditpb.Record, sequence uint64) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	if _, exists := s.index[hash]; exists {
+		return
+	}
 	shared, subject := key.split()
 	id := foldID{s.shared[shared], subject}
 	if id.shared == nil {
 		id.shared = new(shared)
 		s.shared[shared] = id.shared
 	}
-	if _, exists := s.index[id]; !exists {
-		s.index[id] = len(s.folds)
-		s.folds = append(s.folds, fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time})
-	}
+	s.index[hash] = len(s.folds)
+	s.ids = append(s.ids, id)
+	s.folds = append(s.folds, fold{time: r.Time, sequence: sequence, version: r.Version, last: r.Time})
 }
 
 func anyWindow(window) bool  { return true }
@@ -238,7 +250,7 @@ func (fs *folds) pending(which func(window) bool) (counts []*auditpb.Record) {
 	for _, s := range fs.sets() {
 		if which(s.window) {
 			fs.mu.Lock()
-			snapshot := foldSet{window: s.window, index: maps.Clone(s.index), folds: slices.Clone(s.folds)}
+			snapshot := foldSet{window: s.window, ids: s.ids, folds: slices.Clone(s.folds)}
 			fs.mu.Unlock()
 			counts = append(counts, snapshot.counts()...)
 		}
@@ -275,7 +287,7 @@ func (w window) recordedEnd() int64 {
 
 // counts returns the records with the repetitions.
 func (s *foldSet) counts() (counts []*auditpb.Record) {
-	for id, i := range s.index {
+	for i, id := range s.ids {
 		f := s.folds[i]
 		if f.repeats == 0 {
 			continue

@@ -23,15 +23,19 @@ func TestFoldsKeepTheirKeysApart(t *testing.T) {
 	var fs folds
 	set := fs.begin(windowAt(0, Minute), nil)
 	for i, key := range keys {
-		if _, ok := fs.repeat(&key, 1, 0); ok {
+		hash := key.hash()
+		if _, ok := fs.repeat(&key, hash, 1, 0); ok {
 			t.Fatalf("key %d repeats an earlier one", i)
 		}
-		fs.add(set, &key, &auditpb.Record{Version: key.Version}, uint64(i))
-		fs.repeat(&key, uint64(i+1), 0)
-		fs.add(set, &key, new(auditpb.Record), 99) // The first fold stays.
-		if _, ok := fs.repeat(&key, 1, Minute); ok {
+		fs.add(set, &key, hash, &auditpb.Record{Version: key.Version}, uint64(i))
+		fs.repeat(&key, hash, uint64(i+1), 0)
+		fs.add(set, &key, hash, new(auditpb.Record), 99) // The first fold stays.
+		if _, ok := fs.repeat(&key, hash, 1, Minute); ok {
 			t.Fatalf("key %d repeats that of another minute", i)
 		}
+	}
+	if _, ok := fs.repeat(&keys[1], keys[2].hash(), 1, 0); ok {
+		t.Fatal("a key repeats another that has the same hash")
 	}
 	counts := fs.pending(anyWindow)
 	if len(counts) != len(keys) {

@@ -38,7 +38,7 @@ func (w *world) randomKills(t *testing.T) {
 		must(t, exporter.Start())
 		var next atomic.Int64
 		var readers sync.WaitGroup
-		for range 4 {
+		for range 16 { // So many that their records share writes.
 			readers.Go(func() {
 				for n := int(next.Add(1)); n < 5*secrets && sleep.For(reading, time.Millisecond); n = int(next.Add(1)) {
 					if status, _ := w.call(n%5, token, get("load", n/5)); status == 200 {

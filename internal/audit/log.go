@@ -42,6 +42,7 @@ type Log struct {
 	writer   *writer
 	folds    folds
 	journals journals
+	groups   groups
 	budgets  budgets // guarded by the writer's lock
 	witness  witness
 	copies   copies
@@ -89,6 +90,15 @@ func New(cfg Config) *Log {
 //
 // The entries share one write. They must have the same GivenTo.
 func (l *Log) Record(entries ...Entry) error {
+	err := l.record(entries)
+	if err != nil && err != errClosed {
+		l.missed.Add(int64(len(entries)))
+	}
+	return err
+}
+
+// record is Record without counting what was missed.
+func (l *Log) record(entries []Entry) error {
 	if l == nil || len(entries) == 0 {
 		return nil
 	}
@@ -104,13 +114,10 @@ func (l *Log) Record(entries ...Entry) error {
 	if err == nil && l.cfg.Sync {
 		err = l.writer.awaitDurable(sequence)
 	}
-	if err != nil && err != errClosed {
-		l.missed.Add(int64(len(entries)))
-	}
 	return err
 }
 
-// foldOrWrite returns the highest sequence number of the records that stand for the entries.
+// foldOrWrite returns a sequence number that is not below those of the records that stand for the entries.
 func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 	if err := l.writer.err(); err != nil {
 		return 0, err
@@ -120,29 +127,36 @@ func (l *Log) foldOrWrite(entries []Entry) (uint64, error) {
 	if len(fresh) == 0 {
 		return folded, nil
 	}
+	if to := fresh[0].GivenTo; to == "" || to == l.cfg.Node {
+		written, err := l.writeInGroup(fresh)
+		return max(folded, written), err
+	}
+	// If this write hangs, the gateway asks another holder.
 	if err := l.writer.lock(); err != nil {
 		return 0, err
 	}
-	write := func() (uint64, error) {
-		written, err := l.writeWithinBudget(fresh, now)
-		return max(folded, written), err
-	}
-	if to := fresh[0].GivenTo; to != "" && to != l.cfg.Node { // If this write hangs, the gateway asks another holder.
-		defer l.writer.unlock()
-		return write()
-	}
-	return l.writer.unlockAfter(write)
+	defer l.writer.unlock()
+	written, err := l.writeWithinBudget(fresh, now)
+	return max(folded, written), err
+}
+
+// freshEntry is an entry of which the operating system has no occurrence in this minute.
+type freshEntry struct {
+	Entry
+	hash uint64 // of its foldKey
 }
 
 // fold counts the entries that repeat a record, and returns the highest sequence number of those records. It copies only
 // the other entries, so a repetition allocates nothing.
-func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
+func (l *Log) fold(entries []Entry, now int64) (fresh []freshEntry, highest uint64) {
 	for i, e := range entries {
 		e.Count = max(e.Count, 1)
-		sequence, ok := l.folds.repeat(&foldKey{Entry: e.foldFields()}, e.Count, now)
+		key := foldKey{Entry: e.foldFields()}
+		hash := key.hash()
+		sequence, ok := l.folds.repeat(&key, hash, e.Count, now)
 		highest = max(highest, sequence)
 		if !ok {
-			fresh = append(slices.Grow(fresh, len(entries)-i), e)
+			fresh = append(slices.Grow(fresh, len(entries)-i), freshEntry{e, hash})
 		}
 	}
 	return fresh, highest
@@ -150,38 +164,60 @@ func (l *Log) fold(entries []Entry, now int64) (fresh []Entry, highest uint64) {
 
 // writeWithinBudget writes the entries that their callers' budgets allow, and summarizes the others. It returns the
 // highest sequence number, and must be called with the writer's lock.
-func (l *Log) writeWithinBudget(entries []Entry, now int64) (highest uint64, _ error) {
+func (l *Log) writeWithinBudget(entries []freshEntry, now int64) (highest uint64, _ error) {
+	defer l.limitFolds(now)
+	for len(entries) > 0 {
+		twins, sequence, err := l.writeDistinct(entries, now)
+		if err != nil {
+			return 0, err
+		}
+		entries = twins
+		highest = max(highest, sequence)
+	}
+	return highest, nil
+}
+
+// writeDistinct is writeWithinBudget for the first entry of each fold. It returns the twins of those that it has
+// written, which can be counted now.
+func (l *Log) writeDistinct(entries []freshEntry, now int64) (twins []freshEntry, highest uint64, _ error) {
 	firsts := make([]firstRecord, 0, len(entries))
 	var repetitions []repetition
+	taken := make(map[uint64]bool, len(entries))
 	for _, e := range entries {
+		if taken[e.hash] {
+			twins = append(twins, e)
+			continue
+		}
 		key := foldKey{Entry: e.foldFields()}
-		if sequence, ok := l.folds.repeat(&key, e.Count, now); ok { // Another request came first.
+		if sequence, ok := l.folds.repeat(&key, e.hash, e.Count, now); ok { // Another request came first.
 			highest = max(highest, sequence)
 			continue
 		}
-		if ref, ok := l.folds.findLong(&key, now); ok {
+		if ref, ok := l.folds.findLong(&key, e.hash, now); ok {
 			repetitions = append(repetitions, repetition{ref, e.Count})
+			taken[e.hash] = true
 			continue
 		}
 		r := e.record(now)
-		account := l.budgets.accountFor(&e)
+		account := l.budgets.accountFor(&e.Entry)
 		if account.spend(costOf(r)) {
-			firsts = append(firsts, firstRecord{r, key, l.setFor(now, l.budgets.foldLength(&e, now), len(firsts))})
+			set := l.setFor(now, l.budgets.foldLength(&e.Entry, now), len(firsts))
+			firsts = append(firsts, firstRecord{r, key, e.hash, set})
+			taken[e.hash] = true
 			continue
 		}
-		sequence, err := l.summarize(e, account, now)
+		sequence, err := l.summarize(e.Entry, account, now)
 		if err != nil {
-			return 0, err
+			return nil, 0, err
 		}
 		highest = max(highest, sequence)
 	}
 	repeated, err := l.writeRepetitions(repetitions, now)
 	if err != nil {
-		return 0, err
+		return nil, 0, err
 	}
 	written, err := l.write(firsts)
-	l.limitFolds(now)
-	return max(highest, repeated, written), err
+	return twins, max(highest, repeated, written), err
 }
 
 // setFor returns the set for a new fold, to which up to waiting others are still to be added. Where there can be no
@@ -210,10 +246,10 @@ func (l *Log) setFor(now, length int64, waiting int) *foldSet {
 func (l *Log) summarize(e Entry, account *account, now int64) (uint64, error) {
 	l.summed.Add(1)
 	key := &foldKey{Entry: e.perNamespace(), summed: true}
-	sequence, ok := l.folds.repeat(key, e.Count, now)
+	sequence, ok := l.folds.repeat(key, key.hash(), e.Count, now)
 	if !ok && !account.spendSum(MinuteOf(now)) {
 		key.Entry = e.perAccount()
-		sequence, ok = l.folds.repeat(key, e.Count, now)
+		sequence, ok = l.folds.repeat(key, key.hash(), e.Count, now)
 	}
 	if ok {
 		return sequence, nil
@@ -221,13 +257,14 @@ func (l *Log) summarize(e Entry, account *account, now int64) (uint64, error) {
 	r := key.record(now)
 	r.Count = e.Count
 	r.Summed = true
-	return l.write([]firstRecord{{r, *key, l.setFor(now, Minute, 0)}})
+	return l.write([]firstRecord{{r, *key, key.hash(), l.setFor(now, Minute, 0)}})
 }
 
 // firstRecord is the record that opens a fold.
 type firstRecord struct {
 	record *auditpb.Record
 	key    foldKey
+	hash   uint64
 	set    *foldSet
 }
 
@@ -248,7 +285,7 @@ func (l *Log) write(firsts []firstRecord) (sequence uint64, _ error) {
 	}
 	for i, f := range firsts {
 		sequence = first + uint64(i)
-		l.folds.add(f.set, &firsts[i].key, f.record, sequence)
+		l.folds.add(f.set, &firsts[i].key, f.hash, f.record, sequence)
 	}
 	return sequence, nil
 }

@@ -3,6 +3,7 @@ package query_test
 import (
 	"flag"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -40,6 +41,21 @@ func BenchmarkRecord(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkConcurrentRecords has 64 requests on each core record first reads at their gateway.
+func BenchmarkConcurrentRecords(b *testing.B) {
+	c := onDisk(b)
+	var reads atomic.Int64
+	b.SetParallelism(64)
+	b.RunParallel(func(pb *testing.PB) {
+		for e := typical(0); pb.Next(); {
+			e.Set.Tx.T0 = reads.Add(1)
+			if err := c.nodes["n1"].Record(e); err != nil {
+				b.Error(err)
+			}
+		}
+	})
 }
 
 func BenchmarkLargeLog(b *testing.B) {

@@ -32,7 +32,7 @@ var ctx = context.Background()
 type faulty struct {
 	chain.Volume
 	fails, writeHangs, syncHangs atomic.Bool
-	syncs                        atomic.Int64
+	writes, syncs                atomic.Int64
 }
 
 type faultyFile struct {
@@ -52,6 +52,7 @@ func (f faultyFile) WriteAt(b []byte, offset int64) (int, error) {
 	if f.v.fails.Load() {
 		return 0, syscall.EIO
 	}
+	f.v.writes.Add(1)
 	return f.File.WriteAt(b, offset)
 }
 

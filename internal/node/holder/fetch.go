@@ -17,7 +17,8 @@ import (
 // maxConcurrentBatches bounds how many batches of one member are read at a time.
 const maxConcurrentBatches = 32
 
-// Fetch answers the gateway on another node. The caller wipes the response.
+// Fetch answers the gateway on another node. The caller wipes the response. If ctx carries an [audit.Batch], the
+// response may leave only after its Commit has succeeded.
 func (h *Holder) Fetch(
 	ctx context.Context, from dsv.NodeID, q replica.FetchRequest, proof *wire.Proof,
 ) (replica.FetchResponse, error) {
@@ -116,7 +117,7 @@ func (h *Holder) fetchOrdinary(
 		}
 	}
 	// No shard leaves without its audit record. What this holder knows of the newest state still counts for the read.
-	if h.recordShards(gateway, reader, q, &a) != nil {
+	if h.recordShards(ctx, gateway, reader, q, &a) != nil {
 		a.Wipe()
 		a.State = state.ShardNotAsked
 	}
@@ -124,7 +125,9 @@ func (h *Holder) fetchOrdinary(
 }
 
 // recordShards writes an audit record for each shard in a response.
-func (h *Holder) recordShards(gateway dsv.NodeID, reader audit.Caller, q *replica.FetchRequest, a *replica.FetchResponse) error {
+func (h *Holder) recordShards(
+	ctx context.Context, gateway dsv.NodeID, reader audit.Caller, q *replica.FetchRequest, a *replica.FetchResponse,
+) error {
 	entryOf := func(ref state.ShardRef) audit.Entry {
 		return audit.Entry{
 			Operation: dsv.AuditRead,
@@ -144,5 +147,5 @@ func (h *Holder) recordShards(gateway dsv.NodeID, reader audit.Caller, q *replic
 			given = append(given, entryOf(q.Batch[i]))
 		}
 	}
-	return h.audit.Record(given...)
+	return h.audit.RecordOrBatch(ctx, given...)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/base/sleep"
 	"github.com/dsvault/dsv/internal/protocol/wire"
 )
 
@@ -77,7 +79,7 @@ type mux struct {
 	replaced   atomic.Bool   // a connection with the new certificate has taken over
 
 	slowFetches atomic.Int64 // how many of the last fetches in a row exceeded slowFetchThreshold
-	needsFlush  bool         // readLoop has queued responses without waking the writer; only readLoop uses it
+	inline      inlineFetches
 }
 
 func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
@@ -92,6 +94,7 @@ func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 		l.outbox.startBuffering()
 	}
 	m.queueDrained.L = &m.mu
+	m.inline.ctx = audit.WithBatch(sleep.Canceled, &m.inline.records)
 	m.ctx, m.cancel = context.WithCancel(p.ctx)
 	return m
 }
@@ -227,11 +230,11 @@ func (m *mux) enqueue(typ frameType, id uint64, payload []byte) {
 	m.out = append(appendHeader(m.out, typ, id, len(payload)), payload...)
 }
 
-// congested reports whether so much is queued that a response might have to wait for room.
-func (m *mux) congested() bool {
+// congested reports whether a response might have to wait for room, once some more bytes are queued.
+func (m *mux) congested(more int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.out) > min(chunkSize, m.pool.maxQueued/2)
+	return len(m.out)+more > min(chunkSize, m.pool.maxQueued/2)
 }
 
 // reserve grows out for a frame with size bytes after its header. It wipes the old buffer, which contains shards and

@@ -50,11 +50,11 @@ func (m *mux) pong(id uint64) {
 
 // readLoop reads frames until the connection fails or the peer breaks the protocol.
 func (m *mux) readLoop() error {
+	defer m.answerInline()
 	var scratch [lengthSize + frameOverhead]byte
 	for {
-		if m.needsFlush && !m.frameBuffered() {
-			m.needsFlush = false
-			m.flush(true)
+		if !m.frameBuffered() {
+			m.answerInline()
 		}
 		h, err := readHeader(m.r, &scratch, m.pool.cfg.MaxFrame)
 		switch {
@@ -106,10 +106,7 @@ func (m *mux) readRequest(h header) error {
 		return err
 	}
 	if !m.tryServeInline(h.id, buf) {
-		m.pool.wg.Go(func() {
-			m.serve(h.id, buf)
-			m.flush(m.remote.inFlight.Load() == 0)
-		})
+		m.startServing(h.id, buf)
 	}
 	return nil
 }
@@ -198,29 +195,12 @@ func (m *mux) discard(size int) error {
 	return nil
 }
 
-// A store counts as slow after slowFetchStreak fetches in a row that each took longer than slowFetchThreshold, as they
-// do when they wait for a disk or a database. A single slow fetch may only have been descheduled.
-const (
-	slowFetchThreshold = 200 * time.Microsecond
-	slowFetchStreak    = 3
-)
-
-// tryServeInline serves a fetch on the goroutine that reads the connection, which saves waking another one. That
-// goroutine must not block, so the handler gets a canceled context. If it returns false, also because the handler has
-// failed, the caller must serve the request on another goroutine.
-func (m *mux) tryServeInline(id uint64, req []byte) bool {
-	kind, _, body := splitRequest(req)
-	delaysOthers := m.r.Buffered() > 0 && m.slowFetches.Load() >= slowFetchStreak
-	if kind != kindFetch || delaysOthers || m.congested() {
-		return false
-	}
-	resp, err := m.handle(sleep.Canceled, kind, body)
-	if err != nil {
-		return false
-	}
-	m.finish(id, req, resp, nil)
-	m.needsFlush = true // Fetches that came together are answered together.
-	return true
+// startServing serves a request on a goroutine of its own.
+func (m *mux) startServing(id uint64, req []byte) {
+	m.pool.wg.Go(func() {
+		m.serve(id, req)
+		m.flush(m.remote.inFlight.Load() == 0)
+	})
 }
 
 func (m *mux) serve(id uint64, req []byte) {
@@ -267,12 +247,4 @@ func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}
 	return resp, err
-}
-
-func (m *mux) noteFetch(took time.Duration) {
-	if took > slowFetchThreshold {
-		m.slowFetches.Add(1)
-	} else {
-		m.slowFetches.Store(0)
-	}
 }
