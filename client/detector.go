@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/base/sleep"
 )
 
-// docs/reference/api-clients.md states these figures for the clients of all languages.
+// sdk/node/src/detector.ts has the same figures, and must change with them.
 const (
 	// A node is suspected after twice the average latency, but no sooner than minSuspectDelay.
 	minSuspectDelay = 50 * time.Millisecond

@@ -17,7 +17,7 @@
 //
 // If a node is silent for unusually long, the client probes it and another node. If only the other one is ready, the
 // call is hedged: reads, and writes of secrets with an idempotency key, go to that node as well, and later calls begin
-// there. A write still takes effect only once. docs/reference/api-clients.md has the exact rules.
+// there. A write still takes effect only once. docs/reference/api-clients.md has the rules.
 //
 // If a node refuses the token, the call is sent once more: with the token in [Config.TokenFile] if that has changed, or
 // after a new login if [Config.Login] is set.

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { newCall } from "./call.ts";
 import { type Endpoint, isSuccess, Try, tryMs } from "./endpoint.ts";
 
-// docs/reference/api-clients.md states these figures for the clients of all languages.
+// client/detector.go has the same figures, and must change with them.
 const minDelayMs = 50;
 const initialDelayMs = 150;
 const probePatienceMs = 2000;

@@ -197,7 +197,7 @@ var accessLines = []line{
 		shows: []string{"pass: 401", "token: 403", "settings: 0"},
 	},
 	{
-		name: "passes from logins",
+		name: "login tokens",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.binding()
@@ -208,7 +208,7 @@ var accessLines = []line{
 		lost:  passesEnd,
 	},
 	{
-		name: "revocations of passes",
+		name: "revocations of login tokens",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.binding()
@@ -232,7 +232,7 @@ var accessLines = []line{
 		shows: []string{"token: reads one", `"verbs":["list"]`},
 	},
 	{
-		name: "passes from several bindings, with variables",
+		name: "login tokens from several bindings, with variables",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.issuer()

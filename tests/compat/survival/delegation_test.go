@@ -9,7 +9,7 @@ import (
 
 var delegationLines = []line{
 	{
-		name: "prefix admins, with their bounds, roles and tokens",
+		name: "team admins, with their bounds, roles and tokens",
 		write: func(c *cell) {
 			c.put("K", "one")
 			operator, err := setup.OperatorKey(c.operatorKey)

@@ -27,7 +27,7 @@ var endToEndLoginLines = []line{
 		shows: []string{`"end_to_end":true`, "a login: " + subject, "two audiences: 403 login_refused"},
 	},
 	{
-		name:  "passes from end-to-end logins",
+		name:  "end-to-end login tokens",
 		write: (*cell).endToEndLogin,
 		read: func(r *reader) {
 			direct := r.endToEnd(r.Endpoint(r.node))

@@ -35,7 +35,7 @@ var renewalLines = []line{
 		shows: []string{"parent: reads one", "revoked: 401", "grandchild: 401", "lapsed: 401"},
 	},
 	{
-		name: "renewed passes of a widened binding, [without a renewal during the event](../design/logins.md#new-stores)",
+		name: "renewed login tokens of a widened binding, [without a renewal during the event](../design/logins.md#new-stores)",
 		write: func(c *cell) {
 			c.put("K", "one")
 			c.role()
