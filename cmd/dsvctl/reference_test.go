@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/cmdutil"
 	"github.com/dsvault/dsv/internal/ctl/exit"
 )
@@ -63,19 +65,18 @@ func reference(root *cobra.Command) string {
 		"`dsvctl COMMAND --help` prints the same, and `dsvctl completion --help` explains shell completion.\n\n")
 	page.WriteString(commonHabits)
 	commands := descendants(root)
-	page.WriteString("| Command | Purpose |\n|---|---|\n")
-	for _, c := range commands {
-		anchor := strings.ReplaceAll(c.CommandPath(), " ", "-")
-		fmt.Fprintf(&page, "| [%s](#%s) | %s |\n", strings.TrimPrefix(c.CommandPath(), "dsvctl "), anchor, tableCell(c.Short))
-	}
+	writeIndex(&page, root)
 	page.WriteString("\n## Global flags\n")
-	writeFlags(&page, root.PersistentFlags())
+	writeFlags(&page, flagRows(root.PersistentFlags()))
+	shared := sharedFlags(commands)
+	page.WriteString("\n## Shared flags\n\nThese flags mean the same in each command that refers to this table.\n")
+	writeFlags(&page, shared)
 	page.WriteString("\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n")
 	for _, exit := range exitCodeMeanings {
 		fmt.Fprintf(&page, "| %d | %s |\n", exit.code, exit.meaning)
 	}
 	for _, c := range commands {
-		writeCommand(&page, c)
+		writeCommand(&page, c, shared)
 	}
 	return page.String()
 }
@@ -90,7 +91,23 @@ func descendants(parent *cobra.Command) (all []*cobra.Command) {
 	return all
 }
 
-func writeCommand(page *strings.Builder, c *cobra.Command) {
+// writeIndex writes a row for each top-level command, with links to the commands below it.
+func writeIndex(page *strings.Builder, root *cobra.Command) {
+	link := func(c, parent *cobra.Command) string {
+		name := strings.TrimPrefix(c.CommandPath(), parent.CommandPath()+" ")
+		return fmt.Sprintf("[%s](#%s)", name, strings.ReplaceAll(c.CommandPath(), " ", "-"))
+	}
+	page.WriteString("| Command | Purpose | Subcommands |\n|---|---|---|\n")
+	for _, top := range descendants(root) {
+		if top.Parent() != root {
+			continue
+		}
+		below := lists.Map(descendants(top), func(c *cobra.Command) string { return link(c, top) })
+		fmt.Fprintf(page, "| %s | %s | %s |\n", link(top, root), tableCell(top.Short), strings.Join(below, ", "))
+	}
+}
+
+func writeCommand(page *strings.Builder, c *cobra.Command, shared []flagRow) {
 	fmt.Fprintf(page, "\n## %s\n\n%s.\n", c.CommandPath(), c.Short)
 	if onlyGroups := c.HasSubCommands() && c.Long == ""; onlyGroups {
 		return
@@ -103,30 +120,68 @@ func writeCommand(page *strings.Builder, c *cobra.Command) {
 		text += "\n\nExamples:\n" + c.Example
 	}
 	fmt.Fprintf(page, "\n```text\n%s\n```\n", text)
-	writeFlags(page, c.LocalFlags())
+	var own []flagRow
+	var common []string
+	for _, row := range flagRows(c.LocalFlags()) {
+		if slices.Contains(shared, row) {
+			common = append(common, "`--"+row.name+"`")
+		} else {
+			own = append(own, row)
+		}
+	}
+	writeFlags(page, own)
+	if len(common) > 0 {
+		fmt.Fprintf(page, "\n[Shared flags](#shared-flags): %s\n", strings.Join(common, ", "))
+	}
 }
 
-func writeFlags(page *strings.Builder, flags *pflag.FlagSet) {
-	if !flags.HasAvailableFlags() {
-		return
-	}
-	page.WriteString("\n| Flag | Meaning |\n|---|---|\n")
+// flagRow is a flag as a table shows it.
+type flagRow struct{ name, usage, meaning string }
+
+func flagRows(flags *pflag.FlagSet) (rows []flagRow) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if f.Hidden {
 			return
 		}
 		kind, meaning := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + kind)
+		usage := strings.TrimSpace("--" + f.Name + " " + kind)
 		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
+			usage = "-" + f.Shorthand + ", " + usage
 		}
 		switch f.DefValue {
 		case "", "false", "0", "0s", "0d", "[]":
 		default:
 			meaning += " (default " + f.DefValue + ")"
 		}
-		fmt.Fprintf(page, "| `%s` | %s |\n", name, tableCell(meaning))
+		rows = append(rows, flagRow{f.Name, usage, meaning})
 	})
+	return rows
+}
+
+// sharedFlags returns the flags that at least four commands describe alike, sorted by name. It takes only one
+// description of a name, so that the name alone identifies the row.
+func sharedFlags(commands []*cobra.Command) (shared []flagRow) {
+	uses := map[flagRow]int{}
+	for _, c := range commands {
+		for _, row := range flagRows(c.LocalFlags()) {
+			uses[row]++
+			isTaken := slices.ContainsFunc(shared, func(other flagRow) bool { return other.name == row.name })
+			if uses[row] == 4 && !isTaken {
+				shared = append(shared, row)
+			}
+		}
+	}
+	slices.SortFunc(shared, func(a, b flagRow) int { return strings.Compare(a.name, b.name) })
+	return shared
+}
+
+func writeFlags(page *strings.Builder, rows []flagRow) {
+	if len(rows) > 0 {
+		page.WriteString("\n| Flag | Meaning |\n|---|---|\n")
+	}
+	for _, row := range rows {
+		fmt.Fprintf(page, "| `%s` | %s |\n", row.usage, tableCell(row.meaning))
+	}
 }
 
 var tableCell = strings.NewReplacer("|", `\|`, "*", `\*`, "$", `\$`, "<", "&lt;").Replace

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/tests/kit/apitest"
 )
 
@@ -42,14 +43,15 @@ func cell(v any) string {
 	return strings.ReplaceAll(s, "|", `\|`)
 }
 
+func linkToType(name string) string { return "[" + name + "](#" + strings.ToLower(name) + ")" }
+
 // typeOf names a schema.
 func typeOf(v any) string {
 	s := object(v)
 	var words []string
 	switch {
 	case s["$ref"] != nil:
-		name := path.Base(s["$ref"].(string))
-		return "[" + name + "](#" + strings.ToLower(name) + ")"
+		return linkToType(path.Base(s["$ref"].(string)))
 	case s["enum"] != nil:
 		for _, e := range list(s["enum"]) {
 			words = append(words, fmt.Sprintf("`%v`", e))
@@ -72,72 +74,140 @@ func typeOf(v any) string {
 	return strings.Join(words, " or ")
 }
 
+// page is the reference while it is being written.
+type page struct {
+	strings.Builder
+	doc doc
+}
+
+func (p *page) say(format string, list ...any) { fmt.Fprintf(p, format+"\n", list...) }
+
 func (d doc) markdown() string {
-	var b strings.Builder
-	say := func(format string, list ...any) { fmt.Fprintf(&b, format+"\n", list...) }
-	bodies := func(title string, holder map[string]any) {
-		for _, media := range sorted(holder["content"]) {
-			c := object(object(holder["content"])[media])
-			say("\n%s `%s`: %s", title, media, typeOf(c["schema"]))
-			example := c["example"]
-			if all := sorted(c["examples"]); len(all) > 0 {
-				example = object(object(c["examples"])[all[0]])["value"]
-			}
-			if text, ok := example.(string); ok {
-				say("\n```\n%s\n```", strings.TrimSpace(text))
-			} else if text, _ := json.Marshal(example); example != nil && len(text) < 600 {
-				say("\n```json\n%s\n```", text)
-			}
+	p := &page{doc: d}
+	p.say("# HTTP API\n\n`make generate` makes this page from the OpenAPI document, which each node serves at `/v1/openapi.json`.")
+	p.say("Send a token as `Authorization: Bearer TOKEN`. The [guide](../guide/http.md) has examples.\n\n%s", object(d.at("info"))["description"])
+	p.say("\n## Shared parameters\n\nThese mean the same for each route that refers to this table. " +
+		"All routes but the probes and the OpenAPI document take `X-Request-ID`.\n" +
+		"A route with `{ns}` also takes `X-DSV-Namespace`.")
+	p.parameters(lists.Map(sharedParameters, func(name string) map[string]any { return object(d.at("components", "parameters", name)) }))
+	for _, route := range sorted(d["paths"]) {
+		for _, method := range sorted(d.at("paths", route)) {
+			p.operation(method, route)
 		}
 	}
-	say("# HTTP API\n\n`make generate` makes this page from the OpenAPI document, which each node serves at `/v1/openapi.json`.")
-	say("Send a token as `Authorization: Bearer TOKEN`. The [guide](../guide/http.md) has examples.\n\n%s", object(d.at("info"))["description"])
-	for _, p := range sorted(d["paths"]) {
-		for _, method := range sorted(d.at("paths", p)) {
-			op := object(d.at("paths", p, method))
-			say("\n## %s `%s`\n\n%s", strings.ToUpper(method), p, strings.TrimSpace(cell(op["summary"])+". "+cell(op["description"])))
-			say("\n| parameter | in | is | |\n|---|---|---|---|")
-			for _, x := range list(op["parameters"]) {
-				q := d.deref(x)
-				say("| `%s` | %s | %s | %s |", q["name"], q["in"], typeOf(q["schema"]), cell(q["description"]))
-			}
-			bodies("Body", object(op["requestBody"]))
-			var errors []string
-			for _, status := range sorted(op["responses"]) {
-				if r := object(object(op["responses"])[status]); r["$ref"] != nil {
-					errors = append(errors, status)
-				} else {
-					say("\n**%s**: %s", status, r["description"])
-					bodies("As", r)
-				}
-			}
-			if errors != nil {
-				say("\n[Errors](#errors): %s", strings.Join(errors, ", "))
-			}
-		}
-	}
-	say("\n## Errors\n\nEach is a [Problem](#problem). %s\n\n| status | |\n|---|---|", d.at("components", "responses", "HeadError", "description"))
+	p.say("\n## Errors\n\nAny route can answer with %s, and each lists its other errors.", strings.Join(commonErrors, ", "))
+	p.say("An error is a [Problem](#problem). %s\n\n| status | example |\n|---|---|", d.at("components", "responses", "HeadError", "description"))
 	for _, name := range sorted(d.at("components", "responses")) {
 		if status, ok := strings.CutPrefix(name, "E"); ok {
-			say("| %s | %s |", status, cell(object(d.at("components", "responses", name))["description"]))
+			p.say("| %s | %s |", status, cell(object(d.at("components", "responses", name))["description"]))
 		}
 	}
-	say("\n## Headers of answers\n\n| header | |\n|---|---|")
+	p.say("\n## Headers of answers\n\n| header | |\n|---|---|")
 	for _, name := range sorted(d.at("components", "headers")) {
-		say("| `%s` | %s |", name, cell(object(d.at("components", "headers", name))["description"]))
+		p.say("| `%s` | %s |", name, cell(object(d.at("components", "headers", name))["description"]))
 	}
-	say("\n## Types")
-	for _, name := range sorted(d.at("components", "schemas")) {
-		s := object(d.at("components", "schemas", name))
-		say("\n### %s\n\n%s", name, strings.TrimSpace(typeOf(s)+". "+cell(s["description"])))
-		if s["properties"] != nil {
-			say("\n| field | always | is | |\n|---|---|---|---|")
+	p.types()
+	return p.String()
+}
+
+var (
+	// impliedParameters are those that a reader can tell from the path, so no route lists them.
+	impliedParameters = []string{"Namespace", "Key", "NamespaceHeader", "RequestID"}
+	// sharedParameters are described once, and the routes only name them.
+	sharedParameters = slices.Concat(impliedParameters, []string{
+		"IdempotencyKey", "RequestedAt", "IfMatch", "Consistency", "MinPosition", "Inherits", "Below", "Only", "Pinned", "Label", "ExpiresBy",
+	})
+	commonErrors = []string{"400", "401", "403", "429", "500", "503"}
+)
+
+func (p *page) operation(method, route string) {
+	op := object(p.doc.at("paths", route, method))
+	p.say("\n## %s `%s`\n\n%s", strings.ToUpper(method), route, strings.TrimSpace(cell(op["summary"])+". "+cell(op["description"])))
+	var own []map[string]any
+	var shared, errors []string
+	for _, parameter := range list(op["parameters"]) {
+		switch name := path.Base(cell(object(parameter)["$ref"])); {
+		case slices.Contains(impliedParameters, name):
+		case slices.Contains(sharedParameters, name):
+			shared = append(shared, fmt.Sprintf("`%s`", p.doc.deref(parameter)["name"]))
+		default:
+			own = append(own, p.doc.deref(parameter))
 		}
+	}
+	p.parameters(own)
+	if shared != nil {
+		p.say("\n[Shared parameters](#shared-parameters): %s", strings.Join(shared, ", "))
+	}
+	p.bodies("Body", object(op["requestBody"]))
+	for _, status := range sorted(op["responses"]) {
+		if r := object(object(op["responses"])[status]); r["$ref"] == nil {
+			p.say("\n**%s**: %s", status, r["description"])
+			p.bodies("As", r)
+		} else if !slices.Contains(commonErrors, status) {
+			errors = append(errors, status)
+		}
+	}
+	if errors != nil {
+		p.say("\n[Errors](#errors): %s", strings.Join(errors, ", "))
+	}
+}
+
+func (p *page) parameters(all []map[string]any) {
+	if len(all) > 0 {
+		p.say("\n| parameter | in | is | |\n|---|---|---|---|")
+	}
+	for _, q := range all {
+		p.say("| `%s` | %s | %s | %s |", q["name"], q["in"], typeOf(q["schema"]), cell(q["description"]))
+	}
+}
+
+// bodies writes the type and an example for each media type of a request or a response.
+func (p *page) bodies(title string, holder map[string]any) {
+	for _, media := range sorted(holder["content"]) {
+		c := object(object(holder["content"])[media])
+		p.say("\n%s `%s`: %s", title, media, typeOf(c["schema"]))
+		example := c["example"]
+		if all := sorted(c["examples"]); len(all) > 0 {
+			example = object(object(c["examples"])[all[0]])["value"]
+		}
+		if text, ok := example.(string); ok {
+			p.say("\n```\n%s\n```", strings.TrimSpace(text))
+		} else if text, _ := json.Marshal(example); example != nil && len(text) < 600 {
+			p.say("\n```json\n%s\n```", text)
+		}
+	}
+}
+
+// types writes each schema. A long description that several fields share stands only at the first of them.
+func (p *page) types() {
+	const longDescription = 80
+	firstType := map[[2]string]string{} // by the name and the description of a field
+	p.say("\n## Types\n\nA field in bold is always present.")
+	for _, name := range sorted(p.doc.at("components", "schemas")) {
+		s := object(p.doc.at("components", "schemas", name))
+		p.say("\n### %s", name)
+		if s["properties"] == nil {
+			p.say("\n%s", strings.TrimSpace(typeOf(s)+". "+cell(s["description"])))
+			continue
+		}
+		if s["description"] != nil {
+			p.say("\n%s", cell(s["description"]))
+		}
+		p.say("\n| field | is | |\n|---|---|---|")
 		for _, f := range fieldsOf(s, "") {
-			say("| `%s` | %s | %s | %s |", f.name, map[bool]string{true: "yes"}[f.required], typeOf(f.schema), cell(f.schema["description"]))
+			description := cell(f.schema["description"])
+			if first, ok := firstType[[2]string{f.name, description}]; ok {
+				description = "as in " + linkToType(first)
+			} else if len(description) > longDescription {
+				firstType[[2]string{f.name, description}] = name
+			}
+			label := "`" + f.name + "`"
+			if f.required {
+				label = "**" + label + "**"
+			}
+			p.say("| %s | %s | %s |", label, typeOf(f.schema), description)
 		}
 	}
-	return b.String()
 }
 
 // field is a row in the table of a type.
