@@ -49,7 +49,7 @@ func (w *world) queries(t *testing.T) {
 	w.expect(t, 200, 0, w.token, fmt.Sprintf(`PUT /v1/ns/shop/secrets/K4 {"text":"%256s"}`, value))
 	w.ctl(t, 0, "backup", "n2", "--out", t.TempDir(), "--cluster", w.Layout().CustodianCluster())
 
-	has(t, w.ctl(t, 0, "audit", "readers", "shop:K0"), `^token:\w+ \(ci\) 1 2 20`, "!everyday", "complete since")
+	has(t, w.ctl(t, 0, "audit", "readers", "shop:K0"), `^token:\w+ \(ci\) 1 2 20`, "!everyday", "no records are missing; the audit log goes back to 20")
 	has(t, w.ctl(t, 0, "secret", "history", "shop:K0"), "READ BY", `\(ci\) 1 2 20`)
 	has(t, w.ctl(t, 0, "audit", "exposed", "ci"), "shop:K0 1 current yes 2", "shop:K1 1 past maybe 1", "shop:K2 1 current yes", "!K3")
 	has(t, w.ctl(t, 0, "audit", "exposed", ci, "--current"), "shop:K0", "!shop:K1")

@@ -58,7 +58,7 @@ func union[T comparable](a, b []T) []T {
 func reportCoverage(a *cmdutil.App, c dsv.AuditCoverage, since time.Time) error {
 	if c.Complete {
 		if c.CompleteSince.After(since) {
-			a.Note("complete since %s", output.FormatTime(c.CompleteSince))
+			a.Note("no records are missing; the audit log goes back to %s without a gap", output.FormatTime(c.CompleteSince))
 		}
 		return nil
 	}
