@@ -64,6 +64,7 @@ const (
 	Temporary    Rule = 9 // A binding may be temporary, and a pass may name groups.
 	LongFolds    Rule = 9 // The audit log counts the repeated reads of a busy caller by the day or the week.
 	AuditBackups Rule = 9 // A backup has the node's audit log.
+	SharedRows   Rule = 9 // Transactions that a holder stages together share a row of its store.
 	History      Rule = 9 // Each setting and CONFIG that takes effect leaves a row in the history of access.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 )

@@ -69,7 +69,7 @@ func (t *weighed) holder(d Decision) {
 	const shardKey, missingShard = 30, 4 + dsv.MaxNamespace + 1 + dsv.MaxName + 1 + 8 + 37
 	left := uint64(MaxDestroyed)
 	t.add(256<<10 + 7) // the record itself, in the tail
-	t.add(shardKey)
+	t.add(44 + 9<<10)  // the row that it has shared with other staged transactions: see state.MaxSharedRow
 	for _, o := range d.Ops {
 		t.add(shardKey)
 		if d.Status.State == TxCommitted {

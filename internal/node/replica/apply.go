@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -245,6 +246,9 @@ func (a *applier) applyInStoreTxn(ctx context.Context, records []entry) (*batchE
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
 		}
 	}
+	if err := out.shards.edits.save(tx); err != nil {
+		return nil, err
+	}
 	// This writes the new offsets into the transaction that has the effects. So a crash neither skips a record nor
 	// applies one twice (I1).
 	if err := machines.Flush(); err != nil {
@@ -285,18 +289,21 @@ const leaderEpochRowSize = 4 + 16
 // yet, or may have a new topic of that name.
 func (a *applier) putLeaderEpoch(tx store.Txn, rec entry) error {
 	key := state.LeaderEpochKey(rec.Partition)
+	stored, err := store.Value(tx, key)
+	if err != nil {
+		return err
+	}
 	row := make([]byte, leaderEpochRowSize)
 	if rec.pulled {
-		stored, err := store.Value(tx, key)
-		if err != nil {
-			return err
-		}
 		copy(row, stored)
 	} else {
 		topic := a.log.TopicID(rec.Partition)
 		copy(row[4:], topic[:])
 	}
 	binary.BigEndian.PutUint32(row, uint32(rec.Epoch))
+	if bytes.Equal(row, stored) {
+		return nil
+	}
 	return tx.Put(key, row)
 }
 

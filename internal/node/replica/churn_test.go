@@ -11,16 +11,20 @@ import (
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
-// rowBytes returns the size of a node's rows by their kind, such as "mv" for versions and "rs" for shards.
+// kindOf returns the kind of a row, such as "mv" for versions and "rs" for shards.
+func kindOf(key []byte) string {
+	if key[0] == 'm' {
+		return "m" + string(key[3])
+	}
+	return string(key[:2])
+}
+
+// rowBytes returns the size of a node's rows by their kind.
 func rowBytes(n *core.Node) map[string]int {
 	bytes := map[string]int{}
 	n.View(func(tx store.Txn) error {
 		return store.Scan(tx, nil, func(row store.Row) error {
-			kind := string(row.Key[:2])
-			if row.Key[0] == 'm' {
-				kind = "m" + string(row.Key[3])
-			}
-			bytes[kind] += len(row.Key) + len(row.Value)
+			bytes[kindOf(row.Key)] += len(row.Key) + len(row.Value)
 			return nil
 		})
 	})

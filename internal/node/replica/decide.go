@@ -30,7 +30,7 @@ const lateShardGrace = 2 * time.Second
 // dropDestroyedBy.
 func (s *Shards) applyDecision(tx store.Txn, d *meta.Decision, budget *int, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
-	st, err := dropStagedRow(tx, d.Tx, out)
+	st, err := s.dropStaged(tx, d.Tx, out)
 	if err != nil {
 		return err
 	}
@@ -82,16 +82,14 @@ func (s *Shards) repairDue(p dsv.Partition) time.Time {
 	return time.Now().Add(lateShardGrace)
 }
 
-// dropStagedRow removes the row of a staged transaction, but not its shards. It returns that row, or nil if there
-// was none.
-func dropStagedRow(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, error) {
-	st, err := state.ReadStaged(tx, t)
+// dropStaged removes a staged transaction from its row, and leaves its shards. It returns that transaction, or nil if
+// it was not staged.
+func (s *Shards) dropStaged(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, error) {
+	st, row, err := s.editStaged(tx, t, out)
 	if err != nil || st == nil {
 		return nil, err
 	}
-	if _, err := tx.Delete(state.StagedKey(t)); err != nil {
-		return nil, err
-	}
+	row.Remove(t)
 	out.unstaged = append(out.unstaged, t)
 	out.staged--
 	out.freed = append(out.freed, freedQuota{st.Gateway, st.Bytes})
@@ -133,7 +131,7 @@ func (s *Shards) expireStaged(ctx context.Context, p *partitionState) error {
 			return nil
 		}
 		err := s.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
-			return expireBatch(tx, expired, out)
+			return s.expireBatch(tx, expired, out)
 		})
 		if err != nil {
 			return err
@@ -144,13 +142,13 @@ func (s *Shards) expireStaged(ctx context.Context, p *partitionState) error {
 	}
 }
 
-func expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
+func (s *Shards) expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
 	if hook.FailPoint(hook.BeforeExpire) {
 		return hook.ErrDropped
 	}
 	out.unstaged = expired // This includes transactions whose write failed, and which have no row.
 	for _, t := range expired {
-		st, err := dropStagedRow(tx, t, out)
+		st, err := s.dropStaged(tx, t, out)
 		if err != nil {
 			return err
 		}
@@ -158,9 +156,7 @@ func expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
 		if err != nil {
 			return err
 		}
-		// If the outcome is too old to be known, a version may have the shards, so they stay.
-		mayHaveCommitted := status.State == meta.TxCommitted || status.State == meta.TxForgotten
-		if st == nil || mayHaveCommitted {
+		if st == nil || mayHaveCommitted(status) {
 			continue
 		}
 		if err := dropStagedShards(tx, t, st, out); err != nil {
@@ -168,6 +164,12 @@ func expireBatch(tx store.Txn, expired []dsv.TxID, out *shardChanges) error {
 		}
 	}
 	return nil
+}
+
+// mayHaveCommitted reports whether a version may have the shards of a transaction: it has committed, or its outcome is
+// too old to be known.
+func mayHaveCommitted(status meta.TxStatus) bool {
+	return status.State == meta.TxCommitted || status.State == meta.TxForgotten
 }
 
 // dropDestroyedBy removes the shards of the versions that operation i has destroyed, or keeps them if it has trimmed

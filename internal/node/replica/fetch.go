@@ -92,9 +92,7 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest, guards ...func(store.T
 	a := s.Undecided(q)
 	a.HoldersChangedAt = holdersChangedAt
 	a.Decided = -1
-	// The shard of a destroyed version is never served. This is read before the snapshot, which may still have one that
-	// is removed meanwhile.
-	mayHaveDestroyed := s.mayHaveDestroyed()
+	screen := s.screenFor(q)
 	err = s.db.View(func(tx store.Txn) (err error) {
 		for _, guard := range guards {
 			if err := guard(tx); err != nil {
@@ -103,14 +101,14 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest, guards ...func(store.T
 		}
 		if len(q.Batch) > 0 {
 			a.Staged = nil
-			a.Batch, err = s.serveBatch(tx, p, q.Batch, rank, mayHaveDestroyed)
+			a.Batch, err = s.serveBatch(tx, p, q.Batch, rank, screen)
 			return err
 		}
 		a.Decided, err = decidedAt(tx, p, q)
 		if err != nil || q.Path.Key.IsZero() || q.Set.IsZero() {
 			return err
 		}
-		a.State, a.Shard, err = s.serveShard(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, mayHaveDestroyed)
+		a.State, a.Shard, err = s.serveShard(tx, p, state.ShardRef{Path: q.Path, Version: q.Version, Set: q.Set}, rank, screen)
 		return err
 	})
 	if q.Probe || err != nil {
@@ -119,12 +117,31 @@ func (s *Shards) Fetch(_ context.Context, q FetchRequest, guards ...func(store.T
 	return a, err
 }
 
+// destroyedScreen has what a Fetch needs in order never to serve the shard of a destroyed version.
+type destroyedScreen struct {
+	needed   bool                // the store may have such a shard
+	stagedIn map[dsv.TxID][]byte // the keys of the rows that have the staged ones of the requested transactions
+}
+
+// screenFor must be called before the snapshot is taken, which may still have what is removed meanwhile.
+func (s *Shards) screenFor(q FetchRequest) destroyedScreen {
+	screen := destroyedScreen{needed: s.mayHaveDestroyed()}
+	if !screen.needed {
+		return screen
+	}
+	screen.stagedIn = map[dsv.TxID][]byte{q.Set.Tx: s.stagedRowKey(q.Set.Tx)}
+	for _, ref := range q.Batch {
+		screen.stagedIn[ref.Set.Tx] = s.stagedRowKey(ref.Set.Tx)
+	}
+	return screen
+}
+
 // serveShard reads a shard for a Fetch. If the shard is missing or damaged, it reports that for repair.
 func (s *Shards) serveShard(
-	tx store.Txn, p dsv.Partition, q state.ShardRef, rank int, mayHaveDestroyed bool,
+	tx store.Txn, p dsv.Partition, q state.ShardRef, rank int, screen destroyedScreen,
 ) (state.ShardState, []byte, error) {
-	if mayHaveDestroyed {
-		if ok, err := s.mayServe(tx, p, q); !ok {
+	if screen.needed {
+		if ok, err := s.mayServe(tx, p, q, screen.stagedIn[q.Set.Tx]); !ok {
 			return state.ShardMissing, nil, err
 		}
 	}
@@ -142,11 +159,11 @@ func (s *Shards) serveShard(
 
 // serveBatch returns FetchResponse.Batch. The caller must wipe it, even after an error.
 func (s *Shards) serveBatch(
-	tx store.Txn, p dsv.Partition, batch []state.ShardRef, rank int, mayHaveDestroyed bool,
+	tx store.Txn, p dsv.Partition, batch []state.ShardRef, rank int, screen destroyedScreen,
 ) (shards [][]byte, err error) {
 	shards = make([][]byte, len(batch))
 	for i, ref := range batch {
-		_, shards[i], err = s.serveShard(tx, p, ref, rank, mayHaveDestroyed)
+		_, shards[i], err = s.serveShard(tx, p, ref, rank, screen)
 		if err != nil {
 			return shards, err
 		}
@@ -158,8 +175,8 @@ func (s *Shards) serveBatch(
 }
 
 // mayServe reports whether the requested share set certainly does not belong to a destroyed version. The requester may
-// lie about the version that has it.
-func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef) (bool, error) {
+// lie about the version that has it. stagedIn is the key of the row that may have its transaction, or nil.
+func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef, stagedIn []byte) (bool, error) {
 	if s.checked.Load() { // Then the shards of versions that were destroyed by number are gone.
 		secret, _, err := meta.LookupSecret(tx, p, q.Path)
 		if err != nil || secret.GetDestroyedTo() == 0 {
@@ -173,7 +190,8 @@ func (s *Shards) mayServe(tx store.Txn, p dsv.Partition, q state.ShardRef) (bool
 	if ok && v.ShareSet == q.Set {
 		return !v.Destroyed, nil
 	}
-	staged, err := state.ReadStaged(tx, q.Set.Tx) // The requester may have applied a COMMIT that this node has not.
+	// The requester may have applied a COMMIT that this node has not.
+	staged, err := state.ReadStaged(tx, stagedIn, q.Set.Tx)
 	return staged != nil, err
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 // stagedIndex finds the staged transactions of one partition by key and by age. A scan of the staged rows would be
-// slow: the store keeps removed rows until it compacts.
+// slow: the store keeps removed rows until it compacts. It also knows which row has each transaction.
 //
 // The index always has at least the transactions that have a row. One is added before
 // its row is written, and removed after the removal of the row is committed. So a read
@@ -24,6 +24,7 @@ type stagedIndex struct {
 
 type stagedEntry struct {
 	row     *state.Staged // as it was first stored
+	key     []byte        // of its row in the store; nil until that is chosen
 	paths   []dsv.Path
 	since   time.Time
 	writing bool // its rows are being written
@@ -44,6 +45,13 @@ func (x *stagedIndex) beginWrite(t dsv.TxID, row *state.Staged, paths []dsv.Path
 	for _, p := range paths {
 		x.byPath[p] = append(x.byPath[p], t)
 	}
+}
+
+// setRowKey notes which row has a transaction, after beginWrite and before that row is written.
+func (x *stagedIndex) setRowKey(t dsv.TxID, key []byte) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.txs[t].key = key
 }
 
 // endWrite ends the write that beginWrite has announced. If that has failed, the transaction is removed.
@@ -86,11 +94,14 @@ func (x *stagedIndex) len() int {
 
 func (x *stagedIndex) empty() bool { return x.len() == 0 }
 
-// contains reports whether a transaction may have a row.
-func (x *stagedIndex) contains(t dsv.TxID) bool {
+// rowKey returns the key of the row that may have a transaction, or nil if none has it.
+func (x *stagedIndex) rowKey(t dsv.TxID) []byte {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.txs[t] != nil
+	if e := x.txs[t]; e != nil {
+		return e.key
+	}
+	return nil
 }
 
 // hasPath reports whether a transaction is staged for exactly this path.

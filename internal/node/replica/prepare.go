@@ -132,7 +132,7 @@ func (s *Stager) Stage(ctx context.Context, q *Admitted) (*metapb.Ack, error) {
 type checkedPrepare struct {
 	*Admitted
 	staged *state.Staged
-	rows   []store.Row
+	rows   []store.Row // of its shards
 
 	skipped error // why storePrepares has not written the rows
 }
@@ -158,8 +158,8 @@ func (s *Stager) checkAndStore(ctx context.Context, q *Admitted) (durable bool, 
 	return err == nil, err
 }
 
-// stageRows validates the shards, and returns the rows to store: one for each shard, encrypted, and a last one for
-// the transaction.
+// stageRows validates the shards, and returns what to store: the transaction, and an encrypted row for each
+// shard.
 func (s *Stager) stageRows(q *Admitted) (*checkedPrepare, error) {
 	ops, rank := q.Msg.GetOps(), q.Rank
 	if len(q.Shards) != len(ops) {
@@ -176,7 +176,7 @@ func (s *Stager) stageRows(q *Admitted) (*checkedPrepare, error) {
 	if q.EndToEnd {
 		staged.Gateway = q.Account
 	}
-	rows := make([]store.Row, 0, 1+len(ops))
+	rows := make([]store.Row, 0, len(ops))
 	for i, o := range ops {
 		// Without a known version, a DESTROY could be withheld, and then destroy later versions.
 		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil {
@@ -198,7 +198,6 @@ func (s *Stager) stageRows(q *Admitted) (*checkedPrepare, error) {
 		staged.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}
-	rows = append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(staged)})
 	return &checkedPrepare{Admitted: q, staged: staged, rows: rows}, nil
 }
 
@@ -210,7 +209,7 @@ func (s *Stager) Unstage(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	}
 	defer s.shards.latch.lock(t)()
 	return s.shards.update(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
-		st, err := state.ReadStaged(tx, t)
+		st, row, err := s.shards.editStaged(tx, t, out)
 		if err != nil || st == nil || st.Aborted { // It is decided, was never here, or is aborted already.
 			return err
 		}
@@ -227,6 +226,7 @@ func (s *Stager) Unstage(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 		out.freed = append(out.freed, freedQuota{st.Gateway, st.Bytes - left})
 		st.Bytes = left
 		st.Aborted = true
-		return tx.Put(state.StagedKey(t), wire.Marshal(st))
+		row.Replace(t, st)
+		return nil
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/hook"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
@@ -80,10 +81,10 @@ func (s *Stager) skipKnown(batch []*checkedPrepare) (late []Repaired, _ error) {
 // lookupOutcomeAndStaged returns the outcome of a transaction, and its row if it is staged here. The caller holds its latch.
 func (s *Stager) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus, *state.Staged, error) {
 	status, err := meta.LookupTx(tx, t)
-	if err != nil || !s.shards.staged[t.Partition].contains(t) { // A search for an absent row goes through all tables.
+	if err != nil {
 		return status, nil, err
 	}
-	staged, err := state.ReadStaged(tx, t)
+	staged, err := state.ReadStaged(tx, s.shards.stagedRowKey(t), t)
 	return status, staged, err
 }
 
@@ -120,6 +121,7 @@ func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 	if slices.ContainsFunc(batch, func(q *checkedPrepare) bool { return !q.onlyRemoves() }) {
 		mode = store.ReadWrite
 	}
+	stagedRows := s.packStaged(batch)
 	err := s.db.update(ctx, mode, func(tx store.Txn) error {
 		if hook.FailPoint(hook.BeforeStore) {
 			return hook.ErrDropped
@@ -131,7 +133,7 @@ func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 				}
 			}
 		}
-		return nil
+		return stagedRows.save(tx)
 	})
 	for _, q := range batch {
 		s.shards.staged[q.Tx.Partition].endWrite(q.Tx, err == nil)
@@ -140,9 +142,25 @@ func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 			continue
 		}
 		s.shards.counts.staged.Add(1)
-		s.shards.counts.shards.Add(int64(len(q.rows) - 1))
+		s.shards.counts.shards.Add(int64(len(q.rows)))
 	}
 	return err
+}
+
+// packStaged returns the rows for the transactions of reserved requests, and notes in the index which has each.
+func (s *Stager) packStaged(batch []*checkedPrepare) stagedEdits {
+	rows := state.PackStaged(lists.Map(batch, func(q *checkedPrepare) state.NewStaged {
+		level := s.partitions.ConfigOf(q.Tx.Partition).Level
+		// The record of any other transaction may leave no room to rewrite a shared row.
+		shares := level.Has(format.SharedRows) && q.Groupable(level)
+		return state.NewStaged{ID: q.Tx, Staged: q.staged, Shares: shares}
+	}))
+	for _, row := range rows {
+		for _, t := range row.IDs() {
+			s.shards.staged[t.Partition].setRowKey(t, row.Key)
+		}
+	}
+	return rows
 }
 
 // lateShards returns the shards to store of a request that came after its COMMIT.

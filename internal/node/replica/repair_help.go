@@ -82,12 +82,12 @@ func (r *Repairs) partOf(tx store.Txn, h *shard.Helpers, ref state.ShardRef, sha
 	return &RepairPart{State: uint32(state.ShardGood), Part: part}, err
 }
 
-// readCommitted reads this node's shard of a version that is not destroyed. A shard that is here and is not staged
+// readCommitted reads this node's shard of a version that is not destroyed. A shard that is here and is settled
 // belongs to such a version, so the version is looked up only if no such shard is found. See
 // docs/design/protocol-recovery.md#a-lost-shard.
 func (r *Repairs) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardState, []byte, error) {
 	rank, err := r.partitions.Rank(ref.Path.NS)
-	if err == nil && !ref.Set.IsZero() && state.Absent(tx, state.StagedKey(ref.Set.Tx)) {
+	if err == nil && !ref.Set.IsZero() && r.isSettled(tx, ref.Set.Tx) {
 		found, b, err := r.shards.readShard(tx, ref.Path, ref.Set, rank)
 		if found == state.ShardGood {
 			return found, b, err
@@ -102,6 +102,13 @@ func (r *Repairs) readCommitted(tx store.Txn, ref state.ShardRef) (state.ShardSt
 		r.shards.reportMissing(tx, v)
 	}
 	return found, b, err
+}
+
+// isSettled reports whether a transaction is not staged, and has committed or is too old to tell. The index alone would
+// not do: it may have lost a transaction that was rejected after the snapshot was taken.
+func (r *Repairs) isSettled(tx store.Txn, t dsv.TxID) bool {
+	status, err := meta.LookupTx(tx, t)
+	return err == nil && mayHaveCommitted(status) && r.shards.stagedRowKey(t) == nil
 }
 
 // SecretWith returns a secret that only this store and the active store of another node know.

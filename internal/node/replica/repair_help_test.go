@@ -96,6 +96,12 @@ func TestHelpByShareSet(t *testing.T) {
 		if own, foreign, open := gives("GONE", h.Set(1)), gives("K", h.Set(1)), gives("STAGED", staged.Set(0)); !own || foreign || open {
 			t.Errorf("committed: %v, under another path: %v, staged: %v", own, foreign, open)
 		}
+		group := []*core.ManualTxn{c.Begin("app", create("A", "v")), c.Begin("app", create("B", "v"))}
+		c.PrepareGroupAt(group, 0, 1, 2, 3)
+		n.Applied(0, group[0].Commit())
+		if decided, open := gives("A", group[0].Set(0)), gives("B", group[1].Set(0)); !decided || open {
+			t.Errorf("of a shared row, committed: %v, staged: %v", decided, open)
+		}
 		change(c, n, func(tx store.Txn) error { return tx.Put([]byte("rd\x00\x00app\x00GONE\x00"), make([]byte, 16)) })
 		if gives("GONE", h.Set(1)) {
 			t.Error("it gives a part of a shard that waits for its removal")

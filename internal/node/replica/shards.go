@@ -56,7 +56,8 @@ type counters struct {
 
 // shardChanges collects what one store transaction does to the shards. publish makes it visible after the commit.
 type shardChanges struct {
-	unstaged     []dsv.TxID   // transactions whose row is removed
+	edits        stagedEdits  // must be saved before the commit
+	unstaged     []dsv.TxID   // transactions that are removed from their rows
 	freed        []freedQuota // what no longer counts as staged
 	clearPending bool         // versions are destroyed whose shards are still here
 	trimmed      bool         // max_versions has destroyed a version
@@ -124,7 +125,7 @@ func (s *Shards) load(tx store.Txn) error {
 	return state.EachStaged(tx, s.loadStaged)
 }
 
-func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
+func (s *Shards) loadStaged(key []byte, t dsv.TxID, st *state.Staged) error {
 	paths, err := state.ChangedBy(st)
 	if err != nil || int(t.Partition) >= len(s.staged) {
 		return state.ErrRow
@@ -137,6 +138,7 @@ func (s *Shards) loadStaged(t dsv.TxID, st *state.Staged) error {
 	s.counts.stagedBytes.Release(st.Gateway, -int64(st.Bytes)) // It is taken whatever the limit is.
 	// The age survives the restart, because the brokers can make a node restart.
 	s.staged[t.Partition].beginWrite(t, st, paths, time.UnixMicro(st.SinceUs))
+	s.staged[t.Partition].setRowKey(t, key)
 	s.staged[t.Partition].endWrite(t, true)
 	return nil
 }
@@ -147,7 +149,13 @@ func (s *Shards) update(
 	ctx context.Context, mode store.Mode, commit commitFunc, f func(tx store.Txn, out *shardChanges) error,
 ) error {
 	out := new(shardChanges)
-	if err := s.db.transact(ctx, mode, commit, func(tx store.Txn) error { return f(tx, out) }); err != nil {
+	err := s.db.transact(ctx, mode, commit, func(tx store.Txn) error {
+		if err := f(tx, out); err != nil {
+			return err
+		}
+		return out.edits.save(tx)
+	})
+	if err != nil {
 		return err
 	}
 	s.publish(out)

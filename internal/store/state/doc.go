@@ -12,6 +12,7 @@
 //
 //	'r' 's' share-set(28)                  a shard, encrypted
 //	'r' 'x' txid(26)                       a staged transaction: what it will change here
+//	'r' 'x' txid(26) hash(16)              from level 9, several of them: for each txid(26), length(2) and the same
 //	'r' 'h' share-set(28)                  a shard that this node should have and lacks
 //	'r' 'a' share-set(28)                  when the shard was first found to belong to no version(8)
 //	'r' 'd' partition(2) ns 0x00 key 0x00  destroyed versions whose shards must be removed: above this(8), up to this(8)
@@ -38,6 +39,6 @@
 //	'r' 'j' 'r' accessor(32)               the note that revokes a pass or a child, until no renewal can count
 //	'r' 'z' partition(2) number(4)         a chunk of a snapshot that is about to be installed
 //
-// A row 'x' exists as long as its transaction is undecided here. Its shards have rows of their own, which stay if it
-// commits. A txid begins with the partition and the start time, so these rows are sorted by age.
+// A transaction is in a row 'x' as long as it is undecided here. Its shards have rows of their own, which stay if it
+// commits. The key of a shared row comes from the transactions that it had at first, and never changes.
 package state

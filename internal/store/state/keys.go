@@ -55,7 +55,7 @@ func MissingPrefix(p dsv.Partition) []byte { return partitionKey(missingRows, p)
 // StrayKey holds when a shard was first found to belong to no version.
 func StrayKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte(strayRows)) }
 
-// StagedKey is the key of a Staged transaction.
+// StagedKey is the key of a StagedRow that has only this transaction.
 func StagedKey(t dsv.TxID) []byte { return t.AppendBinary([]byte(stagedRows)) }
 
 // LeaderEpochKey holds the leader epoch and the topic id of a partition's newest applied record.

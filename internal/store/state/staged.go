@@ -21,27 +21,35 @@ func decodeStaged(b []byte) (*Staged, error) {
 	return s, nil
 }
 
-// ReadStaged returns a staged transaction, or nil if it is not staged here.
-func ReadStaged(tx store.Txn, t dsv.TxID) (*Staged, error) {
-	row, err := store.Value(tx, StagedKey(t))
-	if err != nil || row == nil {
+// ReadStaged returns a staged transaction from the row with this key, or nil if it is not there or key is nil.
+func ReadStaged(tx store.Txn, key []byte, t dsv.TxID) (*Staged, error) {
+	if key == nil {
+		return nil, nil
+	}
+	row, err := ReadStagedRow(tx, key)
+	if err != nil {
 		return nil, err
 	}
-	return decodeStaged(row)
+	return row.Get(t)
 }
 
-// EachStaged calls visit with every staged transaction, until visit returns an error.
-func EachStaged(tx store.Txn, visit func(dsv.TxID, *Staged) error) error {
-	return store.Scan(tx, []byte(stagedRows), func(row store.Row) error {
-		t, err := dsv.TxIDFromBytes(row.Key[prefixLen:])
-		if err != nil {
-			return ErrRow
-		}
-		s, err := decodeStaged(row.Value)
+// EachStaged calls visit with every staged transaction and the key of its row, until visit returns an error.
+func EachStaged(tx store.Txn, visit func(key []byte, t dsv.TxID, s *Staged) error) error {
+	return store.Scan(tx, []byte(stagedRows), func(stored store.Row) error {
+		row, err := decodeStagedRow(stored)
 		if err != nil {
 			return err
 		}
-		return visit(t, s)
+		for _, m := range row.members {
+			s, err := decodeStaged(m.encoded)
+			if err != nil {
+				return err
+			}
+			if err := visit(row.Key, m.id, s); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
@@ -70,7 +78,7 @@ const maxUndecided = 20_000
 // Undecided lists the changes that are staged here, and whose outcome only the log knows. secrets[i] would be
 // changed by the transaction ids[i], and more counts the changes that did not fit into the lists.
 func Undecided(tx store.Txn) (secrets, ids []string, more int, err error) {
-	err = EachStaged(tx, func(t dsv.TxID, s *Staged) error {
+	err = EachStaged(tx, func(_ []byte, t dsv.TxID, s *Staged) error {
 		status, err := meta.LookupTx(tx, t)
 		if err != nil || s.Aborted || status.State.Final() {
 			return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/audit"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/replica"
@@ -173,6 +174,34 @@ func (h *ManualTxn) PrepareAt(nodes ...int) *ManualTxn {
 		}
 	}
 	return h
+}
+
+// PrepareGroupAt prepares transactions as one group at several nodes, which must all accept each of them.
+func (c *Cluster) PrepareGroupAt(group []*ManualTxn, nodes ...int) {
+	c.T.Helper()
+	for _, i := range nodes {
+		requests := lists.Map(group, func(h *ManualTxn) replica.PrepareRequest { return h.PrepareRequest(i) })
+		acks, err := c.Nodes[i].Holder.PrepareGroup(context.Background(), requests)
+		c.Must(err)
+		if slices.Contains(acks, nil) {
+			c.T.Fatalf("%s has left out a transaction of the group", c.Nodes[i].ID)
+		}
+		for j, h := range group {
+			h.acks[c.Nodes[i].Rank(h.NS)] = acks[j]
+		}
+	}
+}
+
+// CommitGroup appends one record for transactions of one partition that were prepared as a group, and returns its
+// offset.
+func (c *Cluster) CommitGroup(group []*ManualTxn) int64 {
+	c.T.Helper()
+	commits := lists.Map(group, func(h *ManualTxn) *metapb.Commit { return h.CommitRecord().GetCommit() })
+	record, taken := meta.CommitRecord(commits)
+	if taken < len(group) {
+		c.T.Fatalf("only %d of %d transactions can share a record", taken, len(group))
+	}
+	return c.Append(group[0].Tx.Partition, record)
 }
 
 // Ack signs an acknowledgement for node i with the keys of s, without storing anything.
