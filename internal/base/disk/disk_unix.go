@@ -32,7 +32,7 @@ func Free(dir string) (int64, error) {
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	if LacksInodes(dir) || hook.DiskFull() {
+	if lacksInodes(&st) || hook.DiskFull() {
 		return 0, nil
 	}
 	return int64(st.Bavail) * int64(st.Bsize), nil
@@ -41,7 +41,11 @@ func Free(dir string) (int64, error) {
 // LacksInodes reports whether fewer than 64 more files can be made in a directory.
 func LacksInodes(dir string) bool {
 	var st syscall.Statfs_t
-	return syscall.Statfs(dir, &st) == nil && st.Files > 0 && uint64(st.Ffree) < 64 // some file systems count no inodes
+	return syscall.Statfs(dir, &st) == nil && lacksInodes(&st)
+}
+
+func lacksInodes(st *syscall.Statfs_t) bool {
+	return st.Files > 0 && uint64(st.Ffree) < 64 // Some file systems count no inodes.
 }
 
 // Allocated returns how many bytes a file takes on the disk. For a sparse file that is less than its size.

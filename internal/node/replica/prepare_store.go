@@ -37,10 +37,11 @@ func (s *Stager) storePrepares(ctx context.Context, batch ...*checkedPrepare) er
 			return err
 		}
 	}
+	free, floor := s.shards.room.space() // It takes a system call, and stays the same until the batch is written.
 	var reserved []*checkedPrepare
 	for _, q := range batch {
 		if q.skipped == nil {
-			q.skipped = s.reserve(q)
+			q.skipped = s.reserve(q, free, floor)
 		}
 		if q.skipped == nil {
 			reserved = append(reserved, q)
@@ -90,7 +91,7 @@ func (s *Stager) lookupOutcomeAndStaged(tx store.Txn, t dsv.TxID) (meta.TxStatus
 
 // reserve charges a new transaction to its gateway's quota and its account's share of the disk, and indexes it. Unless
 // it fails, the caller must call writePrepares.
-func (s *Stager) reserve(q *checkedPrepare) error {
+func (s *Stager) reserve(q *checkedPrepare, free, floor int64) error {
 	if s.partitions.TooEarly(q.Tx) {
 		return ErrTooEarly
 	}
@@ -107,7 +108,7 @@ func (s *Stager) reserve(q *checkedPrepare) error {
 	if !s.shards.counts.stagedBytes.Take(q.staged.Gateway, size, s.maxBytes-size) {
 		return ErrStagedFull
 	}
-	if err := s.shards.room.admit(q); err != nil {
+	if err := s.shards.room.admit(q, free, floor); err != nil {
 		s.shards.counts.stagedBytes.Release(q.staged.Gateway, size)
 		return err
 	}

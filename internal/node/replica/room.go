@@ -85,9 +85,8 @@ func (r *room) belowFloor() bool {
 	return 0 <= free && free < floor
 }
 
-// admit counts a request against its account, or refuses it.
-func (r *room) admit(q *checkedPrepare) error {
-	free, floor := r.space()
+// admit counts a request against its account, or refuses it. free and floor are what space has returned.
+func (r *room) admit(q *checkedPrepare, free, floor int64) error {
 	size := int64(q.staged.Bytes) + int64(len(q.Bytes))
 	limit := int64(math.MaxInt64)
 	switch {
