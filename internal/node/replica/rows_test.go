@@ -78,6 +78,7 @@ func TestRowsThatAGroupWrites(t *testing.T) {
 			for _, n := range c.Nodes {
 				n.Ready()
 			}
+			time.Sleep(5 * time.Second) // The nodes finish what follows a start.
 			check := func(op func(key, value string) core.Op, keyed bool, want map[string]int) {
 				c.WaitSettled(time.Minute)
 				synctest.Wait()

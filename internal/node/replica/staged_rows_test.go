@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/node/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -49,6 +48,7 @@ func TestTransactionsOfASharedRowEndOneByOne(t *testing.T) {
 					n.Crash()
 					n.Start()
 					n.Ready()
+					n.Rep.AwaitScrub()
 				}
 			}
 		}
@@ -76,8 +76,9 @@ func TestShardOfASharedRowIsServedBesideDestroyedOnes(t *testing.T) {
 		first := c.Begin("app", create("K", "v"))
 		first.PrepareAndCommit()
 		trims := c.Begin("app", update("K", "w"))
-		trims.Limits = &metapb.Limits{MaxVersions: 1}
 		_, err := n.Gateway.Secrets.SetLimits(t.Context(), n.Session(), first.NS, dsv.LimitsChange{MaxVersions: new(int64(1))}, gateway.Meta{})
+		c.Must(err)
+		trims.Limits, err = n.Rep.Database.InheritedLimits(first.NS)
 		c.Must(err)
 		n.Applied(0, trims.PrepareAndCommit())
 		group := []*core.ManualTxn{c.Begin("app", create("OTHER", "v")), c.Begin("app", update("K", "x"))}
