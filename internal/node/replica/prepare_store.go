@@ -151,9 +151,7 @@ func (s *Stager) writePrepares(ctx context.Context, batch ...*checkedPrepare) er
 // packStaged returns the rows for the transactions of reserved requests, and notes in the index which has each.
 func (s *Stager) packStaged(batch []*checkedPrepare) stagedEdits {
 	rows := state.PackStaged(lists.Map(batch, func(q *checkedPrepare) state.NewStaged {
-		level := s.partitions.ConfigOf(q.Tx.Partition).Level
-		// The record of any other transaction may leave no room to rewrite a shared row.
-		shares := level.Has(format.SharedRows) && q.Groupable(level)
+		shares := s.partitions.ConfigOf(q.Tx.Partition).Level.Has(format.SharedRows)
 		return state.NewStaged{ID: q.Tx, Staged: q.staged, Shares: shares}
 	}))
 	for _, row := range rows {
