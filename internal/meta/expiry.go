@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // No record marks the moment at which a version expires. The secret's row still says that it is live, so every reader
@@ -19,6 +20,28 @@ func (v Version) At(now int64) Version {
 		v.Intervals[len(v.Intervals)-1].To = v.Expires
 	}
 	return v
+}
+
+// ExpiryBefore returns the expiry that had left a secret without a value at t, or 0 if there is none. The time of a
+// delete that has followed an expiry is known only until the secret is live again, and after that the expiry counts.
+func ExpiryBefore(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (int64, error) {
+	s, found, err := LookupSecret(tx, p, path)
+	if err != nil || !found || !s.GetLive() && s.GetBoundaryUs() <= t {
+		return 0, err
+	}
+	v, err := lastBegunBy(s, tx, p, path, t)
+	for i, iv := range slices.Backward(v.At(t).Intervals) {
+		if iv.From > t {
+			continue
+		}
+		// An undelete has replaced the expiry of an earlier interval, but only an expiry ends one without an author.
+		wasUndeleted := i < len(v.Intervals)-1 && v.Imported == nil
+		if Expired(iv.To, t) && (iv.To == v.Expires || wasUndeleted && iv.DeletedBy == "") {
+			return iv.To, err
+		}
+		break
+	}
+	return 0, err
 }
 
 // live reports whether a secret is live by the log's clock.

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"encoding/json/jsontext"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -104,6 +103,7 @@ func (sec *Secrets) WriteEntry(
 			try.IfUnchangedSince = dsv.Position{Partition: p, Offset: offset}.String()
 		}
 		req := sec.newRequest(s, ns, []dsv.Op{try}, m)
+		req.Ops[0].AlwaysForced = true
 		if hasPlain {
 			req.Ops[0].Options = cmp.Or(req.Ops[0].Options, new(metapb.OpOptions))
 			req.Ops[0].Options.IfPlain = new(form.isPlain)
@@ -137,7 +137,7 @@ func (sec *Secrets) withDatesOfSameValue(ctx context.Context, s *Session, path d
 	}
 	value, err := sec.valueToCompare(ctx, s, path, live.Number)
 	defer value.Wipe()
-	if value.Reveal() == nil || !value.Equal(op.Value) && !(op.JSON && sameJSON(value, op.Value)) {
+	if !request.Repeats(value, op.Value, op.JSON) {
 		return op, err
 	}
 	op.Due = dsv.TimeOf(live.Due)
@@ -145,20 +145,6 @@ func (sec *Secrets) withDatesOfSameValue(ctx context.Context, s *Session, path d
 		op.Expires = dsv.TimeOf(live.Expires)
 	}
 	return op, nil
-}
-
-// sameJSON reports whether two values are the same JSON in other bytes, as Vault's clients send them.
-func sameJSON(a, b dsv.Secret) bool {
-	canonical := func(s dsv.Secret) (jsontext.Value, error) {
-		v := jsontext.Value(s.Reveal()).Clone()
-		err := v.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
-		return v, err
-	}
-	first, firstErr := canonical(a)
-	defer clear(first)
-	second, secondErr := canonical(b)
-	defer clear(second)
-	return firstErr == nil && secondErr == nil && dsv.SecretOf(first).Equal(dsv.SecretOf(second))
 }
 
 // secretForm is what decides in which form an entry is written.

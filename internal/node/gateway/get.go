@@ -96,6 +96,7 @@ func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) 
 	p := sec.partitions.PartitionOf(path.NS)
 	return func(tx store.Txn) (m match, err error) {
 		var ok bool
+		var expiry int64
 		switch {
 		case o.Version > 0:
 			m.version, ok, err = meta.LookupByPublicNumber(tx, p, path, o.Version)
@@ -104,11 +105,16 @@ func (sec *Secrets) versionLookup(s *Session, path dsv.Path, o dsv.ReadOptions) 
 				return match{}, err
 			}
 			m.version, ok, err = meta.AsOf(tx, p, path, o.At.UnixMicro())
+			if !ok && err == nil {
+				expiry, err = meta.ExpiryBefore(tx, p, path, o.At.UnixMicro())
+			}
 		default:
 			m.version, ok, err = meta.Newest(tx, p, path)
 		}
 		m.version = m.version.At(time.Now().UnixMicro())
 		switch {
+		case expiry != 0:
+			m.err = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "by that time the secret had expired, at "+dsv.TimeOf(expiry).String())
 		case !ok:
 			m.err = absenceExplainer{sec.db, sec.partitions, s}.explain(tx, errNotFound, path, o.At)
 		case m.version.Destroyed:

@@ -137,15 +137,7 @@ func (src *layerSource) lookUp(path dsv.Path, state *layers.State) error {
 	if m.err == nil {
 		state.Found.Labels = m.labels
 	}
-	switch at := request.Micros(o.At); {
-	case o.At.IsZero():
-	case dsv.CodeOf(m.err) == dsv.CodeNotFound:
-		row, _, err := meta.LookupSecret(src.tx, src.partitionOf(path.NS), path)
-		if meta.Expired(row.GetExpiresUs(), at) {
-			state.Err = dsv.E(dsv.KindNotFound, dsv.CodeExpired, "the secret had expired")
-		}
-		return err
-	case o.Pinned && m.err == nil && m.version.Imported.GetAtUs() > at:
+	if at := request.Micros(o.At); !o.At.IsZero() && o.Pinned && m.err == nil && m.version.Imported.GetAtUs() > at {
 		absence, err := meta.NewTracker(sec.partitions.Count()).AbsenceAt(src.tx, path, at)
 		state.Arrived = true
 		state.Left = absence.Gone

@@ -84,6 +84,33 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 	})
 }
 
+func TestAReadOfAnEarlierTimeTellsAnExpiryFromADelete(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		then := map[time.Time]dsv.Code{}
+		for _, step := range []struct {
+			op   dsv.Op
+			want dsv.Code
+		}{
+			{dsv.Op{Kind: dsv.OpPut, TTLSeconds: 2}, dsv.CodeExpired},
+			{dsv.Op{Kind: dsv.OpUndelete, TTLSeconds: 2}, dsv.CodeExpired},
+			{dsv.Op{Kind: dsv.OpPut, NoExpiry: true}, ""},
+			{dsv.Op{Kind: dsv.OpDelete}, dsv.CodeNotFound},
+			{dsv.Op{Kind: dsv.OpUndelete, TTLSeconds: 2}, dsv.CodeExpired},
+			{dsv.Op{Kind: dsv.OpDelete}, dsv.CodeNotFound},
+		} {
+			do(t, n, n.Session(), step.op, "")
+			time.Sleep(4 * time.Second)
+			then[time.Now().Add(-time.Second)] = step.want
+			for at, want := range then {
+				if _, err := get(n, dsv.ReadOptions{At: at}); dsv.CodeOf(err) != want {
+					t.Errorf("after %s, at %s: %v, want the code %q", step.op.Kind, at, err, want)
+				}
+			}
+		}
+	})
+}
+
 // The gateway of a write has not heard of the newest limit, which lies in another partition.
 func TestAWriteObeysTheNewestLimit(t *testing.T) {
 	// The last holder refuses a write that reaches it only after the limit has changed, and then needs repair.

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"time"
 
@@ -69,7 +70,8 @@ func (w *Write) Compare(index int, found Observation, v Current, value dsv.Secre
 func (op Op) MayRevive() bool {
 	creates := op.Kind == metapb.OpKind_CREATE || op.Kind == metapb.OpKind_PUT
 	needsLive := op.IfVersion != nil && *op.IfVersion != 0 // The log refuses it.
-	return creates && !needsLive && !op.Forced && !op.NoExpiry && op.Options.GetExpiresUs() == 0 && op.Options.GetTtlS() == 0
+	isMeant := op.NoExpiry || op.Forced && !op.AlwaysForced
+	return creates && !needsLive && !isMeant && op.Options.GetExpiresUs() == 0 && op.Options.GetTtlS() == 0
 }
 
 // CheckRevival refuses a write that stores an expired value again without an expiry, since a job that repeats its write
@@ -84,13 +86,32 @@ func (w *Write) CheckRevival(expired map[int]uint64, stored func(dsv.Path, uint6
 		if err != nil {
 			return err
 		}
-		same := value.Reveal() != nil && value.Equal(op.Value)
+		same := Repeats(value, op.Value, op.Options.GetJson())
 		value.Wipe()
 		if same {
 			return WithOp(errRevival, "", w.Path(i).String())
 		}
 	}
 	return nil
+}
+
+// Repeats reports whether a value is the stored one, which is zero if it could not be read. One that is marked as JSON
+// may come in other bytes, as Vault's clients send it.
+func Repeats(stored, value dsv.Secret, isJSON bool) bool {
+	return stored.Reveal() != nil && (stored.Equal(value) || isJSON && sameJSON(stored, value))
+}
+
+func sameJSON(a, b dsv.Secret) bool {
+	canonical := func(s dsv.Secret) (jsontext.Value, error) {
+		v := jsontext.Value(s.Reveal()).Clone()
+		err := v.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
+		return v, err
+	}
+	first, firstErr := canonical(a)
+	defer clear(first)
+	second, secondErr := canonical(b)
+	defer clear(second)
+	return firstErr == nil && secondErr == nil && dsv.SecretOf(first).Equal(dsv.SecretOf(second))
 }
 
 var errRevival = dsv.E(dsv.KindUnprocessable, dsv.CodeUnprocessable,

@@ -56,6 +56,7 @@ type Op struct {
 	RequestedKind metapb.OpKind // for KEEP and RENEW: the kind that the caller requested
 	Options       *metapb.OpOptions
 	Forced        bool // it makes a version even if its value is current already
+	AlwaysForced  bool // its API forces every write, so Forced is not the caller's wish
 	DueIsDefault  bool // its due date is that of a certificate in its value, and not the caller's
 	NoExpiry      bool // as in dsv.Op
 	InheritsDates bool // it makes a version of the value that is current already

@@ -193,6 +193,8 @@ func TestAnExpiredOverrideHidesTheLowerValue(t *testing.T) {
 		then := s.options("K")
 		then.At = written.Expires.Time
 		s.wantRefusal(then, "had expired")
+		must(s.c.Put(s.Context(), in(s.own, "K"), text("new"), nil))
+		s.wantRefusal(then, "had expired")
 	})
 }
 

@@ -278,6 +278,7 @@ func testVersionsAndExpiry(t *testing.T, u user) {
 	u.want(t, "GET expiry/data/k?version=12", 404, `"data":{"data":null`)
 	u.want(t, "GET expiry/data/k?version=1", 200, `{"a":1}`)
 	u.want(t, `PUT expiry/metadata/k {"delete_version_after":0}`, 204, "")
+	u.want(t, "PUT expiry/data/k"+anyData, 400, "this value has expired")
 	u.want(t, `PUT expiry/undelete/k {"versions":[12]}`, 204, "")
 	u.want(t, "GET expiry/data/k", 200, `"deletion_time":""`)
 }

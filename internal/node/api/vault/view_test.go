@@ -178,6 +178,7 @@ func testViewVersions(t *testing.T, u user) {
 	time.Sleep(time.Until(expires))
 	u.want(t, "GET "+view, 400, "ver:SHORT has expired")
 	u.want(t, "GET ver/metadata/@all", 400, "ver:SHORT has expired")
+	u.want(t, `PUT ver/data/SHORT {"data":{"value":"s"}}`, 400, "would come back without an expiry")
 	u.want(t, "DELETE ver/data/SHORT", 204, "")
 
 	u.want(t, `PUT ver/metadata/B {"custom_metadata":{"a":"b"}}`, 204, "")
