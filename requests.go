@@ -148,7 +148,7 @@ type ListOptions struct {
 
 	Labels    Labels    // only secrets that match these
 	ExpiresBy time.Time // only secrets that expire or are due by then, also expired ones that are not deleted; zero = all
-	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones count too
+	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones and namespaces with only limits count too
 
 	LastChange bool // secrets on which the caller has the right history come with LastChange
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/base/parse"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/protocol/request"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -109,6 +111,11 @@ func (sec *Secrets) Namespaces(ctx context.Context, s *Session, o dsv.ListOption
 			var found []string
 			err := sec.throttledView(ctx, s.Caller.Account, 0, func(tx store.Txn) (err error) {
 				found, err = namespacesOf(ctx, s, tx, p, root, o)
+				if err != nil || !sec.listsLimited(s, p, o) {
+					return err
+				}
+				limited, err := limitedNamespaces(s, tx, p, root, o.After)
+				found = append(found, limited...)
 				return err
 			})
 			if err != nil {
@@ -169,6 +176,23 @@ func namespacesOf(
 		}
 	}
 	return found, nil
+}
+
+// listsLimited reports whether a list also has the namespaces that have only limits. An end-to-end client compares the
+// answers of several nodes, so it gets those once no node can be too old to give them.
+func (sec *Secrets) listsLimited(s *Session, p dsv.Partition, o dsv.ListOptions) bool {
+	return o.Deleted && o.SyncMarks && (s.EndToEnd == nil || sec.partitions.ConfigOf(p).Level.Has(format.Inherits))
+}
+
+// limitedNamespaces returns the namespaces of a partition under root that have limits, and are greater than after.
+func limitedNamespaces(s *Session, tx store.Txn, p dsv.Partition, root auth.Prefix, after string) (found []string, _ error) {
+	err := meta.EachLimitsRow(tx, p, func(ns dsv.Namespace, row *metapb.Limits) error {
+		if ns.String() > after && root.Covers(ns) && limitsOf(row) != (dsv.Limits{}) && s.Can(AnyOnNamespace(auth.List, ns)) {
+			found = append(found, ns.String())
+		}
+		return nil
+	})
+	return found, err
 }
 
 // readNamespace runs a lookup about a whole namespace, and returns the offset of the snapshot that it ran on. The

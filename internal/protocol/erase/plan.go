@@ -59,7 +59,7 @@ func (p *plan) findSecrets(ctx context.Context, c Cluster) error {
 	})
 }
 
-// findLimits also refuses a lock. It includes the namespaces whose secrets an earlier run has purged.
+// findLimits also refuses a lock. It includes the namespaces that have no secrets.
 func (p *plan) findLimits(ctx context.Context, c Cluster) error {
 	visit := func(ns dsv.Namespace) error {
 		limits, err := c.Limits(ctx, ns)

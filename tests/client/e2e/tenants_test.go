@@ -107,6 +107,9 @@ func TestTenantsAreErasedWithAllTheyHave(t *testing.T) {
 		_, record := rotated(t, c, prod, attachment.DefaultRoot)
 		must(c.SetInherits(ctx, prod, dsv.InheritsRequest{Inherits: []dsv.Namespace{base, tenant}}, nil))
 		must(c.SetLimits(ctx, prod, dsv.LimitsChange{MaxVersions: new(int64(3))}, nil))
+		unused, neighbor := subOf(root, "acme/unused"), subOf(root, "acme3")
+		must(c.SetLimits(ctx, unused, dsv.LimitsChange{TTLSeconds: new(int64(60))}, nil))
+		must(c.SetLimits(ctx, neighbor, dsv.LimitsChange{TTLSeconds: new(int64(60))}, nil))
 
 		for _, want := range []int{71, 0} {
 			if got := must(c.Erase(ctx, tenant, &dsv.EraseOptions{Recursive: true})); got.Purged != want {
@@ -120,6 +123,9 @@ func TestTenantsAreErasedWithAllTheyHave(t *testing.T) {
 		wantError(t, err, dsv.CodeNotFound)
 		if must(c.Inheritance(ctx, prod, nil)).Recorded || must(c.Limits(ctx, prod, nil)).Limits != (dsv.Limits{}) {
 			t.Error("layers or limits are left")
+		}
+		if must(c.Limits(ctx, unused, nil)).Limits != (dsv.Limits{}) || must(c.Limits(ctx, neighbor, nil)).Limits.TTLSeconds != 60 {
+			t.Error("of the namespaces without secrets, the wrong one has kept its limits")
 		}
 	})
 }
