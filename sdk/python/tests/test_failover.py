@@ -28,6 +28,7 @@ def test_all_tries_have_one_key_and_later_calls_begin_at_the_node_that_served(no
         ([SILENT, answer(503, "sealed")], dsv.UnknownOutcomeError),
         ([httpx2.Response(502), REFUSED], dsv.UnknownOutcomeError),
         ([httpx2.Response(200)], dsv.UnknownOutcomeError),
+        ([answer(503, "sealed"), answer(500, "internal")], dsv.UnknownOutcomeError),
         ([IN_DOUBT, answer(401, "unauthenticated")], dsv.UnknownOutcomeError),
         ([IN_DOUBT, answer(409, "exists")], dsv.ConflictError),
         ([answer(503, "sealed"), answer(403, "denied")], dsv.DeniedError),

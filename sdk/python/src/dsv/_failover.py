@@ -119,6 +119,9 @@ def _try(
         is_write = request.idempotency_key is not None
         in_doubt = is_write and isinstance(error, UnknownOutcomeError)
         retry = in_doubt or isinstance(error, UnavailableError | TooManyError)
+        if is_write and response.is_server_error and isinstance(error, InternalError):
+            detail = f"the write may have taken effect: {error.detail}"
+            error = UnknownOutcomeError(detail, "outcome_unknown")
     error.status = response.status_code
     if (seconds := response.headers.get("Retry-After", "")).isdecimal():
         error.retry_after = float(seconds)
