@@ -104,6 +104,7 @@ func (x *rightIndex) add(w *watchedRight) {
 	}
 	if w.Person != "" {
 		x.ofPeople = append(x.ofPeople, w)
+		return // Of the logins that its admissions let in, only the person's have it.
 	}
 	for _, a := range w.Admissions {
 		x.byPath[a.Path] = append(x.byPath[a.Path], admittedRight{w, a.Since})
@@ -146,19 +147,26 @@ func (x *rightIndex) ofLogin(login *auditpb.Record) (rights []*watchedRight) {
 
 func (x *rightIndex) ofPerson(r *auditpb.Record) []*watchedRight {
 	return lists.FilterMap(x.ofPeople, func(w *watchedRight) (*watchedRight, bool) {
-		return w, strings.EqualFold(w.Person, r.CallerName)
+		isFirstBinding := func(a *auditpb.Admission) bool { return isLoginOf(r, a.BindingId) }
+		return w, strings.EqualFold(w.Person, r.CallerName) && slices.ContainsFunc(w.Admissions, isFirstBinding)
 	})
 }
 
-// ofCaller returns the rights that any login of a record's caller has had. The id of a login proves its first binding,
-// so its uses are found even if no gateway has a record of the login.
+// isLoginOf reports whether a binding is the first one of a record's caller, which the id of a login proves.
+func isLoginOf(r *auditpb.Record, bindingID string) bool {
+	pass := auth.Pass{BindingID: bindingID, Name: r.CallerName}
+	return pass.CallerID() == r.Caller
+}
+
+// ofCaller returns the rights that any login of a record's caller has had. Those of its first binding are found even if
+// no gateway has a record of the login.
 func (x *rightIndex) ofCaller(r *auditpb.Record) []*watchedRight {
 	if rights, known := x.byCaller[r.Caller]; known {
 		return rights
 	}
 	rights := x.ofPerson(r)
 	for id, ofBinding := range x.byBinding {
-		if pass := (auth.Pass{BindingID: id, Name: r.CallerName}); pass.CallerID() == r.Caller {
+		if isLoginOf(r, id) {
 			rights = append(rights, ofBinding...)
 		}
 	}

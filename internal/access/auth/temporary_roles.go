@@ -62,7 +62,7 @@ func (t Terms) receives(b *Binding, pass *Pass) bool {
 		wanted := b.Conditions[0]
 		wanted.Values = []string{b.Person()}
 		wanted.ignoresDomainCase = isEmail(wanted.Claim)
-		return first.nameClaim() == b.NameClaim && wanted.Accepts(pass.Name)
+		return b.IsForOneLoginOf(first) && wanted.Accepts(pass.Name)
 	}
 	return slices.ContainsFunc(t.Bindings, b.IsForAllLoginsOf) || pass.isInGroupOf(b)
 }
@@ -78,6 +78,11 @@ func (b *Binding) IsForAllLoginsOf(other *Binding) bool {
 	wanted := b.Conditions[0]
 	provesGroup := func(c Condition) bool { return c.Claim == wanted.Claim && slices.Equal(c.Values, wanted.Values) }
 	return b.NameClaim == "" && other.mayReceive(b) && slices.ContainsFunc(other.Conditions, provesGroup)
+}
+
+// IsForOneLoginOf reports whether a temporary binding is for a person, whom another binding of its issuer can name.
+func (b *Binding) IsForOneLoginOf(other *Binding) bool {
+	return other.mayReceive(b) && other.nameClaim() == b.NameClaim
 }
 
 // Person returns the name of the logins that a temporary binding with a name claim is for.

@@ -74,9 +74,19 @@ func (all bindingVersions) addLogins(right *auditpb.Right, id string) {
 				admit(right, v.Path(), id, v.oldestLiveLogin(right.Period.From))
 			}
 		case v.NameClaim != "":
-			right.Person = v.Person()
+			all.addPerson(right, v.Binding)
 		default:
 			all.addGroup(right, v.Binding)
+		}
+	}
+}
+
+// addPerson names the person, and the bindings at which that name means them.
+func (all bindingVersions) addPerson(right *auditpb.Right, temporary *auth.Binding) {
+	right.Person = temporary.Person()
+	for _, v := range all.byIssuer[temporary.IssuerID] {
+		if v.overlaps(right.Period) && temporary.IsForOneLoginOf(v.Binding) {
+			admit(right, v.Path(), v.ID, right.Period.From)
 		}
 	}
 }

@@ -74,6 +74,28 @@ func TestARightOfABindingNamesOnlyThoseWhomItAdmittedThen(t *testing.T) {
 	})
 }
 
+func TestARightOfAPersonNamesNoNamesakeAtAnotherIssuer(t *testing.T) {
+	bubble(t, nil, func(t *testing.T, c *cluster) {
+		start := time.Now()
+		bea, namesake := loginOf("bea", "sso/all"), loginOf("bea", "other/all")
+		namesake.Caller.ID = (&auth.Pass{BindingID: "2", Name: "bea"}).CallerID()
+		for _, login := range []audit.Entry{bea, namesake, loginOf("colleague", "sso/all")} {
+			read := readOf("", "shop", "K")
+			read.Caller = login.Caller
+			c.record("n1", login)
+			c.record("n1", read)
+		}
+		right := rightToRead("", "shop", start, start.Add(time.Hour))
+		right.Holder = ""
+		right.Person = "bea"
+		right.Admissions = []*auditpb.Admission{{Path: "sso/all", BindingId: "1", Since: start.UnixMicro()}}
+		users, _, err := c.query().Users(ctx, dsv.AuditFilter{}, []*auditpb.Right{right})
+		if err != nil || len(users[0]) != 1 || users[0][0].Caller != bea.Caller.ID || users[0][0].Uses != 1 {
+			t.Errorf("got %+v, %v", users, err)
+		}
+	})
+}
+
 // BenchmarkReview has the audit log's part of a review of 200 callers with 2,000 rights. The flag -records gives the
 // number of reads, each of which a gateway and three holders record.
 func BenchmarkReview(b *testing.B) {
