@@ -27,6 +27,7 @@ func TestNoMarkAnywhere(t *testing.T) {
 	h.store(t)
 	h.storeByCommand(t)
 	h.misplace(t)
+	h.paste(t)
 	h.refusedWrites(t, tokens.reader)
 	h.degradedWrites(t)
 	h.wipeAndRepair(t, 1)
@@ -240,6 +241,32 @@ func (h *house) misplace(t *testing.T) {
 		f := find([]byte(a.all), []mark{h.value})
 		if a.status < 400 || a.status >= 500 || f != "" && !x.echo {
 			t.Errorf("%s: %d; %s in %s", what, a.status, f, strings.ReplaceAll(a.all, v, "VALUE"))
+		}
+	}
+}
+
+// paste sends values as the console has a node read them, and in the place of the names that it asks about.
+func (h *house) paste(t *testing.T) {
+	t.Helper()
+	v := h.value.text
+	for _, x := range []struct {
+		path, body string
+		status     int
+	}{
+		{"parse/file.dotenv", "A=" + v, 200},
+		{"parse/file.json", `{"A":"` + v + `"}`, 200},
+		{"parse/file.json", `{"A":"` + v, 400},
+		{"parse/file.yaml", "A: [" + v, 400},
+		{"parse/value", "A\nop://vault/" + v + "/field", 400},
+		{"parse/time", `{"text":"` + v + `"}`, 400},
+		{"parse/" + v, v, 404},
+		{"ask/is-caller", `{"caller":"` + v + `"}`, 200},
+		{"ask/callers", `{"caller":"` + v + `"}`, 200},
+		{"ask/leaks", `{"caller":"` + v + `"}`, 200},
+	} {
+		a := h.ask(t, 2, "POST", "/ui/"+x.path, x.body)
+		if f := find([]byte(a.all), []mark{h.value}); a.status != x.status || f != "" && a.status != 200 {
+			t.Errorf("%s: %d; %s in %s", x.path, a.status, f, strings.ReplaceAll(a.all, v, "VALUE"))
 		}
 	}
 }
