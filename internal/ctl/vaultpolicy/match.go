@@ -37,12 +37,29 @@ func (m match) restricts(other match, c capability) bool {
 // matches returns the secrets of a mount that a pattern matches in an operation.
 func (p *pattern) matches(mount Mount, op operation) []match {
 	rest, ok := p.below(mount.route(op))
-	switch {
-	case !ok:
+	if !ok {
 		return nil
-	case op.capability&(canList|canScan) != 0:
-		return p.folders(mount, rest)
-	case len(rest) == 0 || !isName(rest[len(rest)-1]):
+	}
+	// A value with a slash can lead anywhere below its template. Such a pattern grants nothing, but it restricts others.
+	deeper := slices.IndexFunc(rest, part.mayHaveSlash)
+	if op.capability&(canList|canScan) != 0 {
+		withSlash, _ := p.stages()
+		return append(p.folders(mount, rest), p.allBelow(mount, rest[:deeper+1], withSlash)...)
+	}
+	return append(p.secretsIn(mount, rest), p.allBelow(mount, rest[:deeper+1], 0)...)
+}
+
+// allBelow returns the match for all below a folder, or none for the empty one.
+func (p *pattern) allBelow(mount Mount, folder []part, stage int) []match {
+	if len(folder) == 0 {
+		return nil
+	}
+	return p.at(mount, folder, "", stage)
+}
+
+// secretsIn returns the secrets whose own paths a pattern matches.
+func (p *pattern) secretsIn(mount Mount, rest []part) []match {
+	if len(rest) == 0 || !isName(rest[len(rest)-1]) {
 		return nil
 	}
 	folder, last := rest[:len(rest)-1], rest[len(rest)-1]
@@ -56,12 +73,17 @@ func (p *pattern) matches(mount Mount, op operation) []match {
 	return found
 }
 
+// stages returns those at which a pattern matches the list of a folder.
+func (p *pattern) stages() (withSlash, withoutSlash int) {
+	if p.wildcardAt == noWildcard {
+		return exactWithSlash, exactWithoutSlash
+	}
+	return wildcardWithSlash, wildcardWithoutSlash
+}
+
 // folders returns the keys of the folders whose lists a pattern matches, with or without their final slash.
 func (p *pattern) folders(mount Mount, rest []part) []match {
-	withSlash, withoutSlash := wildcardWithSlash, wildcardWithoutSlash
-	if p.wildcardAt == noWildcard {
-		withSlash, withoutSlash = exactWithSlash, exactWithoutSlash
-	}
+	withSlash, withoutSlash := p.stages()
 	last := len(rest) - 1
 	matchesSlash := last >= 0 && rest[last].text == "" && rest[last].template == ""
 	switch {

@@ -31,6 +31,12 @@ func (p part) matches(segment string) bool {
 	return p.text == segment || p.open && strings.HasPrefix(segment, p.text)
 }
 
+// mayHaveSlash reports whether the part may stand for several segments. Neither a variable nor one of Vault's ids does.
+func (p part) mayHaveSlash() bool {
+	isID := strings.HasSuffix(templateName(p.template), ".id") && !strings.Contains(p.template, "metadata.")
+	return p.template != "" && p.variable == "" && !isID
+}
+
 // pattern is a block with its path taken apart.
 type pattern struct {
 	block
