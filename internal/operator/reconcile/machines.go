@@ -130,7 +130,8 @@ func (c *comparison) survey(ctx context.Context) {
 		if c.dir.CompromiseMarkOf(m) != "" {
 			return
 		}
-		found[i], _ = readProcesses(ctx, c.Push.Machines, &c.dir.Topology, m, bundle.CAFile, bundle.CertFile, bundle.ConfigFile)
+		names := []string{bundle.CAFile, bundle.CertFile, bundle.ConfigFile, bundle.CustodiansFile}
+		found[i], _ = readProcesses(ctx, c.Push.Machines, &c.dir.Topology, m, names...)
 		for _, p := range found[i] {
 			p.isTarget = c.sendsTo(m)
 		}

@@ -167,6 +167,29 @@ func (c *comparison) checkKeepers() error {
 	return nil
 }
 
+// checkCustodians keeps a new machine from getting other custodians than the cluster has. An installed one has a file
+// to compare with, and the operator decides about that.
+func (c *comparison) checkCustodians() error {
+	isNew := func(m setup.Machine) bool { return m.Node() != "" && c.sendsTo(m) && !c.hasNode(m) }
+	if !c.Push.Bundles || !slices.ContainsFunc(c.dir.Machines(), isNew) {
+		return nil
+	}
+	own, _ := textfile.Read(c.dir.Layout().Custodians()) // Without it, all custodians are unknown.
+	unknown := lists.FilterMap(c.processes, func(p *process) ([]byte, bool) {
+		text := p.files[bundle.CustodiansFile]
+		return text, text != nil && !bytes.Equal(text, own) && !c.dir.HasSent(text)
+	})
+	if _, count := mostCommon(unknown, bytes.Equal); count >= c.k() {
+		return c.refuse("has other custodians than the nodes' " + bundle.CustodiansFile)
+	}
+	return nil
+}
+
+// hasNode reports whether a machine has shown the files of a node.
+func (c *comparison) hasNode(m setup.Machine) bool {
+	return slices.ContainsFunc(c.processes, func(p *process) bool { return p.host == m.Host && p.role == bundle.Node })
+}
+
 // parseConfig returns as much of a node's configuration as can be read.
 func parseConfig(text []byte) config.Config {
 	cfg, _ := config.Parse(text, machine.Services[bundle.Node].Folder, nil)
@@ -188,8 +211,7 @@ func (c *comparison) checkMemberKeys() error {
 		own, current := c.dir.MemberKey(id), c.dir.KeyOfMember(id, known.configs, known.newest)
 		isReplaced := own != nil && !bytes.Equal(own, current)
 		runsWithCurrent := slices.ContainsFunc(c.nodes, func(a answer) bool { return a.id == id && c.provesKnownKey(a, known) })
-		isInstalled := slices.ContainsFunc(c.processes, func(p *process) bool { return p.host == m.Host && p.role == bundle.Node })
-		lacksFiles := own == nil && (!isInstalled || !setup.Exists(c.dir.Layout().NodeConfig(id)))
+		lacksFiles := own == nil && (!c.hasNode(m) || !setup.Exists(c.dir.Layout().NodeConfig(id)))
 		if isReplaced && !runsWithCurrent || c.Push.Bundles && (isReplaced || lacksFiles) {
 			return c.refuse("lacks the member key of " + string(id))
 		}

@@ -93,7 +93,7 @@ func Run(ctx context.Context, d *setup.Directory, o Options) (answered []string,
 
 // checkPush refuses what a cluster in service would not survive, or must not get.
 func (c *comparison) checkPush(ctx context.Context) error {
-	for _, check := range []func() error{c.checkRemoved, c.checkKeepers, c.checkMemberKeys} {
+	for _, check := range []func() error{c.checkRemoved, c.checkKeepers, c.checkCustodians, c.checkMemberKeys} {
 		if err := check(); err != nil {
 			return err
 		}

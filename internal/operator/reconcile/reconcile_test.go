@@ -230,6 +230,23 @@ func TestNoKeyGoesToAFormerMachineWhileTheNodesAreSealed(t *testing.T) {
 	s.push(t, d, Push{}, "has other keepers")
 }
 
+func TestAnOldCopyBringsNoDismissedCustodianBack(t *testing.T) {
+	d, s := newCluster(t)
+	first := crypt.Must(os.ReadFile(d.Layout().Custodians()))
+	must(t, d.SetCustodians("2/4"))
+	old := copyOf(t, d)
+	must(t, d.SetCustodians("2/3"))
+	if slices.Equal(first, crypt.Must(os.ReadFile(d.Layout().Custodians()))) {
+		t.Error("the old copy would take the newest file for one that it has superseded")
+	}
+	s.install(d)
+	s.push(t, old, Push{Bundles: true}, "")
+
+	s[host(5)] = map[string]bundle.Folder{}
+	s.push(t, old, Push{Bundles: true, Hosts: []string{host(5)}}, "has other custodians")
+	s.push(t, d, Push{Bundles: true, Hosts: []string{host(5)}}, "")
+}
+
 // extended returns a chain with one more CONFIG, which the directory's first operator key signs.
 func extended(d *setup.Directory, c chain, change func(*meta.Config)) chain {
 	next := c.newest

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/lists"
@@ -167,6 +168,10 @@ func (d *Directory) writeCustodians(g custodian.Group, fresh []*custodian.Key) e
 		}
 	}
 	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Threshold)
+	if Exists(d.Layout().Custodians()) {
+		// A return to earlier custodians must not repeat their file, which an old copy of the directory would replace unasked.
+		head += "# Changed at " + time.Now().UTC().Format(time.RFC3339Nano) + ".\n"
+	}
 	return d.WriteYAML(d.Layout().Custodians(), head, g)
 }
 
