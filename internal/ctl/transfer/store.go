@@ -50,7 +50,8 @@ type planRequest struct {
 	size    int
 	labeled int
 
-	firstRow int // its place in Plan.Rows
+	firstRow  int      // its place in Plan.Rows
+	relabeled []dsv.Op // the labels that are set before the values
 }
 
 // Check does a dry run for all secrets, so that a fault leaves nothing half done.
@@ -154,7 +155,7 @@ func (t Target) Check(ctx context.Context, from string, all Secrets, attrs map[s
 		writes[i].vacated = vacated[a.to]
 	}
 	check.warn(t.Note, writes)
-	return &Plan{Rows: rows, target: t, requests: parts}, nil
+	return &Plan{Rows: rows, target: t, requests: joinLabeled(parts, rows)}, nil
 }
 
 // Advice suggests flags for a secret that already exists. update describes what --update would do with it.
@@ -192,7 +193,7 @@ func (p *Plan) Store(ctx context.Context) error {
 	// A failure lets the requests under way end, so that their outcome is known.
 	err := fanout.Each(ctx, fanout.Batches, len(p.requests), func(_ context.Context, n int) error {
 		q := p.requests[n]
-		stored, err := preflight.Env(ctx, t.Client, t.Note, q.ns, q.EnvRequest)
+		stored, err := q.store(ctx, t)
 		if err != nil {
 			return err
 		}
