@@ -58,7 +58,10 @@ func scriptCluster(t *testing.T, protected ...string) (*dev.Cluster, testscript.
 			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))
 			return nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "now": now, "await": awaitText, "cable": cuttableRelay, "json": printsJSON},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){
+			"code": code, "mode": mode, "now": now, "await": awaitText, "json": printsJSON,
+			"cable": cuttableRelay, "stale-tree": staleTreeRelay,
+		},
 	}
 }
 

@@ -56,7 +56,7 @@ func (r *Reader) ReadNamespace(ctx context.Context, ns string, below, old bool) 
 // list returns the secrets of a namespace, and adds to Unread what it cannot see.
 func (r *Reader) list(ctx context.Context, ns string, below, old bool) ([]migrate.Listed, error) {
 	cluster := migrate.Cluster{Client: r.Client, Namespace: ns, Below: below}
-	listed, err := cluster.Survey(ctx, dsv.ListOptions{Deleted: old})
+	listed, err := cluster.List(ctx, dsv.ListOptions{Deleted: old})
 	if dsv.KindOf(err) == dsv.KindDenied {
 		r.Unread = append(r.Unread, Unread{namespaceName(ns), err.Error()})
 		return nil, nil

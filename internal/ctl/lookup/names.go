@@ -16,15 +16,22 @@ import (
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
 
-// Names lists the secrets of a namespace. If recursive is set, it includes the namespaces below, and "" and "/" stand
-// for all.
+// Names lists the secrets of a namespace in order to show them. If recursive is set, it includes the namespaces below,
+// and "" and "/" stand for all.
 func Names(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]dsv.Name, error) {
-	listed, err := Listed(ctx, a, c, ns, recursive, o)
+	listed, err := listWith(ctx, a, c, ns, recursive, o, migrate.Cluster.Survey)
 	return lists.Map(listed, func(l migrate.Listed) dsv.Name { return l.Name }), err
 }
 
-// Listed is like Names, but returns what [migrate.Cluster.Survey] does.
+// Listed is like Names, but returns what [migrate.Cluster.List] does, so it can choose the versions to read.
 func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions) ([]migrate.Listed, error) {
+	return listWith(ctx, a, c, ns, recursive, o, migrate.Cluster.List)
+}
+
+func listWith(
+	ctx context.Context, a *cmdutil.App, c *client.Client, ns string, recursive bool, o dsv.ListOptions,
+	list func(migrate.Cluster, context.Context, dsv.ListOptions) ([]migrate.Listed, error),
+) ([]migrate.Listed, error) {
 	if err := a.Settings.CheckNamespace(ns); err != nil {
 		return nil, err
 	}
@@ -34,7 +41,7 @@ func Listed(ctx context.Context, a *cmdutil.App, c *client.Client, ns string, re
 		_, err := a.Namespace() // Its error says how to name a namespace.
 		return nil, err
 	}
-	listed, err := migrate.Cluster{Client: c, Namespace: ns, Below: recursive}.Survey(ctx, o)
+	listed, err := list(migrate.Cluster{Client: c, Namespace: ns, Below: recursive}, ctx, o)
 	if err == nil && recursive {
 		err = WarnOfUnlisted(ctx, a, c, ns, recursive)
 	}

@@ -31,7 +31,7 @@ type Origin struct {
 
 // Names implements [Source]. It leaves out what the token may not list.
 func (c Cluster) Names(ctx context.Context) ([]string, error) {
-	listed, err := c.Survey(ctx, dsv.ListOptions{Deleted: true})
+	listed, err := c.List(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, err
 	}

@@ -54,8 +54,8 @@ func (c Cluster) Covers(ns dsv.Namespace) bool {
 	return tree.Covers(ns)
 }
 
-// List reads all pages of the secrets that o selects. It asks each namespace, so prefer Survey unless a write depends
-// on the Position of a name.
+// List reads all pages of the secrets that o selects. It asks for each namespace, so that the holders confirm a strict
+// list.
 func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) {
 	if !c.Below {
 		return c.listNamespace(ctx, c.Namespace, o)
@@ -75,8 +75,8 @@ func (c Cluster) List(ctx context.Context, o dsv.ListOptions) ([]Listed, error) 
 	return slices.Concat(listed...), nil
 }
 
-// Survey is List in pages that span namespaces. A name may lack its Position, but two names of one namespace have equal
-// ones only if they were listed as of the same offset.
+// Survey is List in pages that span namespaces, and a name may lack its Position. No holder confirms those pages, so a
+// node that follows a stale leader gives old names and versions. Use List to choose what is read, copied or removed.
 func (c Cluster) Survey(ctx context.Context, filter dsv.ListOptions) (all []Listed, _ error) {
 	if !c.Below || filter.SyncMarks || filter.LastChange {
 		return c.List(ctx, filter)
@@ -88,27 +88,17 @@ func (c Cluster) Survey(ctx context.Context, filter dsv.ListOptions) (all []List
 		if err != nil {
 			return nil, err
 		}
-		last, _, isCut := strings.Cut(page.Next, ":")
 		for _, name := range page.Names {
 			p, err := dsv.ParsePath(name.Namespace, name.Key)
 			if err != nil {
 				return nil, errBadName
 			}
-			if !isCut || name.Namespace != last {
-				all = append(all, Listed{Name: name, Path: p})
-			}
-		}
-		if isCut { // Only the pages of one namespace say at which offsets they were read.
-			whole, err := c.listNamespace(ctx, last, filter)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, whole...)
+			all = append(all, Listed{Name: name, Path: p})
 		}
 		if page.Next == "" {
 			return all, nil
 		}
-		o.After = last
+		o.After = page.Next
 	}
 }
 

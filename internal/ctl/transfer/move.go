@@ -115,7 +115,7 @@ func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 
 // leftBehind returns a fault for each secret that remains in source. It includes deleted secrets only if deleted is true.
 func leftBehind(ctx context.Context, source migrate.Cluster, deleted bool) (faults []dsv.Fault, _ error) {
-	listed, err := source.Survey(ctx, dsv.ListOptions{Deleted: deleted})
+	listed, err := source.List(ctx, dsv.ListOptions{Deleted: deleted})
 	for _, l := range listed {
 		faults = append(faults, *faultOf(l.Path, dsv.CodeVersionMismatch, "was written meanwhile: stop its writer, and run the command again"))
 	}

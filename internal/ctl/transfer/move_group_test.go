@@ -163,7 +163,4 @@ func (t moves) surveys() {
 	if !slices.EqualFunc(got, want, func(a, b migrate.Listed) bool { return a.Name == b.Name && a.Path == b.Path }) {
 		t.Fatalf("the survey has %d names, and the list %d", len(got), len(want))
 	}
-	if got[3].Position == (dsv.Position{}) {
-		t.Error("a namespace of several pages lacks its offsets")
-	}
 }

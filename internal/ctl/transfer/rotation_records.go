@@ -131,7 +131,7 @@ func (r RotationRecords) outside(ctx context.Context, tree migrate.Cluster, secr
 // Unprotected finds the rotation records of the secrets under prefix.
 // It returns those that protected does not cover, and the prefixes that would cover them.
 func (r RotationRecords) Unprotected(ctx context.Context, prefix string, protected dsv.Protected) (records []dsv.Path, missing dsv.Protected, _ error) {
-	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.Survey(ctx, dsv.ListOptions{Deleted: true})
+	secrets, err := migrate.Cluster{Client: r.Client, Namespace: prefix, Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -51,7 +51,7 @@ func secretsOf(ctx context.Context, c *client.Client, scope dsv.Path) ([]dsv.Pat
 	if err := requireListAll(auth.CallerWith(me.Rules), scope.NS, true); err != nil {
 		return nil, err
 	}
-	listed, err := migrate.Cluster{Client: c, Namespace: scope.NS.String(), Below: true}.Survey(ctx, dsv.ListOptions{Deleted: true})
+	listed, err := migrate.Cluster{Client: c, Namespace: scope.NS.String(), Below: true}.List(ctx, dsv.ListOptions{Deleted: true})
 	return lists.Map(listed, func(l migrate.Listed) dsv.Path { return l.Path }), err
 }
 
