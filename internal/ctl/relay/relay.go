@@ -81,6 +81,7 @@ func New(host, name string, cluster *client.Client, environments ...Environment)
 	rl.mux.HandleFunc("DELETE /session", rl.signOut)
 	routes := maps.Clone(forwarded)
 	maps.Copy(routes, projectLayers(environments).routes())
+	routes["GET /v1/cluster/secrets"] = listExpiring
 	routes["POST "+console.ParsePath+"{name}"] = parse
 	if cluster.EndToEnd() {
 		maps.Copy(routes, endToEndRoutes)

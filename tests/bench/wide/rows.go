@@ -2,9 +2,7 @@ package main
 
 import (
 	"fmt"
-	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
 
@@ -27,7 +25,6 @@ var (
 	yamlFile  = writeFile("yaml", func(s secret) string { return fmt.Sprintf("%q: %q", s.name(), s.value) })
 	template  = writeFile("dsv", func(s secret) string { return s.key + "=secret(" + s.key + ")" })
 	deleteAll = ctl("secret delete -r TREE: --yes")
-	soon      = dsv.Time{Time: time.Now().Add(2 * month)}
 )
 
 // rows has those that read first, since some of them search the whole cluster.
@@ -41,7 +38,6 @@ var rows = []row{
 	{name: "vault/read", batch: reads, do: vaultRead, check: hasValues},
 	{name: "vault/list", batch: reads, do: vaultList, check: hasNames},
 	{name: "console/list", batch: reads, do: consoleList("deleted=true&last_change=true"), check: hasNames},
-	{name: "console/expiring", batch: reads, do: consoleList("expires_by=" + soon.String()), check: hasExpiring},
 	{name: "python/get-many", batch: reads, do: python("get"), check: hasValues},
 	{name: "python/list", batch: reads, do: python("list"), check: hasNames},
 	{name: "node/get-many", batch: reads, do: node("get"), check: hasValues},

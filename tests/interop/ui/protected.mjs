@@ -1,7 +1,21 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { button, click, ctl, env, inspect, open, put, see, signedIn, startRelay, type, visit } from "./harness.mjs";
+import {
+  button,
+  click,
+  ctl,
+  env,
+  inDays,
+  inspect,
+  open,
+  put,
+  see,
+  signedIn,
+  startRelay,
+  type,
+  visit,
+} from "./harness.mjs";
 
 test("a protected prefix says why it shows nothing, and takes no value", async (t) => {
   await put("treasury/keys", { SIGNING: "old" });
@@ -30,6 +44,7 @@ test("a protected prefix says why it shows nothing, and takes no value", async (
 
 test("dsvctl ui edits a protected secret end to end, and says what needs a gateway", async (t) => {
   await put("mint", { SIGNING: "old" });
+  await put("mint", { OVERDUE: "v" }, { due: inDays(-1) });
   const dir = join(env.DSV_TEST_CLUSTER_FILE, "../..");
   const { fingerprint } = JSON.parse(
     ctl("protect mint --yes -o json --dir", dir, "--with", join(dir, "operator-1.key")),
@@ -55,6 +70,8 @@ test("dsvctl ui edits a protected secret end to end, and says what needs a gatew
   await click(page, "Preview");
   await click(page, "Save 1 change");
   await see(page, "Saved 1 change");
+  await visit(page, "expiring");
+  await see(page, "mint:OVERDUE");
   for (const route of ["audit", "access", "cluster"]) {
     await visit(page, route);
     await see(page, "This is not available in end-to-end mode");

@@ -66,6 +66,15 @@ export async function* listSecrets(namespace, signal, filter = { deleted: true }
   }
 }
 
+/**
+ * Returns the secrets of all namespaces that expire or are due by a time. They have no position.
+ * @param {string} by @param {AbortSignal} signal @returns {Promise<Name[]>}
+ */
+export async function listExpiring(by, signal) {
+  const all = await Array.fromAsync(pages("/v1/cluster/secrets", { limit: MAX_PAGE, expires_by: by }, signal));
+  return all.flatMap((page) => page.names ?? []);
+}
+
 /** Is like listSecrets, and adds the last changes. @param {string} namespace @param {AbortSignal} signal */
 export const listWithChanges = (namespace, signal) =>
   listSecrets(namespace, signal, { deleted: true, last_change: true });

@@ -7,7 +7,7 @@ import { ownExpiry, rotationNote } from "../lib/effects.js";
 import { dialogActions, field, form, input, namespaceInput, openDialog, submit, timeField } from "../lib/forms.js";
 import { iconButton } from "../lib/icons.js";
 import { go, reload } from "../lib/routes.js";
-import { hadFields, read } from "../lib/secrets.js";
+import { findName, hadFields, read } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { dateTime, daysUntil, readPath, showPath } from "../lib/text.js";
 import { button, muted, notice } from "../lib/widgets.js";
@@ -96,7 +96,7 @@ export async function openCreator(namespace, key = "", done = (path) => go("secr
 /** @param {Name} name @param {AbortSignal} signal @param {() => unknown} done */
 export async function openEditor(name, signal, done = reload) {
   const readable = may("read", name.namespace, name.key);
-  const secret = readable ? await read(name) : name;
+  const secret = readable ? await read(name) : await withPosition(name);
   signal.throwIfAborted();
   const change = new TypedChange(name, secret, "Value");
   const unseen = !readable && "You may not read this value. A new one replaces it, with all its fields.";
@@ -109,6 +109,12 @@ export async function openEditor(name, signal, done = reload) {
       dialogActions("Cancel", submit("Save")),
     ),
   );
+}
+
+/** Without a position, a save could not tell whether the secret has changed meanwhile. @param {Name} name */
+async function withPosition(name) {
+  if (name.position || !may("list", name.namespace, name.key)) return name;
+  return (await findName(name)) ?? name;
 }
 
 /** Returns the inputs of a value with those of its labels and dates, which the change then reads. @param {TypedChange} change */

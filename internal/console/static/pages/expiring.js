@@ -5,7 +5,7 @@
 import { pages } from "../lib/api.js";
 import { div, h } from "../lib/dom.js";
 import { address } from "../lib/routes.js";
-import { listNamespaces, listSecrets } from "../lib/secrets.js";
+import { listExpiring } from "../lib/secrets.js";
 import { may } from "../lib/session.js";
 import { daysUntil, number, showPath } from "../lib/text.js";
 import { leftOut } from "../lib/verdicts.js";
@@ -27,7 +27,6 @@ import { editButton } from "./editor.js";
 
 const HORIZONS = ["7", "30", "90", "all"];
 const END_OF_TIME = "9999-12-31T00:00:00Z";
-const LISTS_AT_ONCE = 8;
 
 /** @type {Record<string, Tone>} */
 const TONES = { expired: "bad", overdue: "warn", upcoming: "plain" };
@@ -68,6 +67,7 @@ async function tokens(by, period, signal) {
 /** @param {string} by @param {string} period @param {AbortSignal} signal */
 async function secrets(by, period, signal) {
   const [names, omitted] = await Promise.all([listExpiring(by, signal), leftOut(["list"], { below: true }, signal)]);
+  names.sort((a, b) => firstDate(a) - firstDate(b) || showPath(a).localeCompare(showPath(b)));
   const caveats = omitted.map((text) => notice("warn", text));
   const isWhole = omitted.length === 0;
   if (names.length === 0)
@@ -87,20 +87,6 @@ async function secrets(by, period, signal) {
       div("tools", editButton(name, showPath(name), signal)),
     ]),
   ];
-}
-
-/** @param {string} by @param {AbortSignal} signal */
-async function listExpiring(by, signal) {
-  const queue = (await listNamespaces(signal)).values();
-  /** @type {Name[]} */
-  const names = [];
-  async function work() {
-    for (const namespace of queue) {
-      for await (const page of listSecrets(namespace, signal, { expires_by: by })) names.push(...page);
-    }
-  }
-  await Promise.all(Array.from({ length: LISTS_AT_ONCE }, work));
-  return names.sort((a, b) => firstDate(a) - firstDate(b) || showPath(a).localeCompare(showPath(b)));
 }
 
 /** @param {Name} name */
