@@ -51,7 +51,8 @@ func (all Secrets) EncodeEnv(to dotenv.Dialect) ([]byte, error) {
 	if len(faults) > 0 {
 		return nil, exportRefusal(faults)
 	}
-	return text, nil
+	defer clear(text)
+	return slices.Concat(to.Declaration(), text), nil
 }
 
 func exportRefusal(faults []dsv.Fault) error {

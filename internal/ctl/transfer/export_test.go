@@ -46,6 +46,23 @@ func TestImportReadsAnExportedEnvFile(t *testing.T) {
 	}
 }
 
+func TestImportReadsAnExportForAnyProgram(t *testing.T) {
+	for _, name := range []string{"compose", "docker", "dotenv", "dotenvx", "next", "node", "python", "systemd", "sh"} {
+		dialect, _ := dotenv.ParseDialect(name)
+		for _, password := range []string{`"a"`, `'a'`, `it's "a"`, `a #b`, `a\nb`, `a$b`} {
+			text, err := Secrets{"PW": dsv.SecretOf([]byte(password))}.EncodeEnv(dialect)
+			if err != nil { // The program cannot read such a value.
+				continue
+			}
+			got, err := importDotenv(string(text), io.Discard)
+			mayRefuse := name == "sh" && err != nil // Only the name of its file says that it is a script.
+			if got["PW"] != password && !mayRefuse {
+				t.Errorf("%q is exported as %q, which gives %q, %v", password, text, got, err)
+			}
+		}
+	}
+}
+
 func TestImportGuessesInNoOtherFile(t *testing.T) {
 	const exported = `A="it's\$x"` + "\n"
 	for _, text := range []string{"A=a#b\n", `A="a$b"` + "\n", "# mine\n" + exported, "B=b\n" + exported} {

@@ -9,16 +9,24 @@ import (
 	"github.com/dsvault/dsv/internal/base/lazy"
 )
 
-var declaration = lazy.Regexp(`\A\s*# dsv-format: (compose|docker|dotenv|node|python|systemd)[ \t\r]*\n`)
+var declaration = lazy.Regexp(`\A\s*# dsv-format: (compose|docker|dotenv|dotenvx|next|node|python|systemd)[ \t\r]*\n`)
 
-// DeclaredDialect returns the name of the dialect that the first line of text declares, or "". The console begins a
-// download with that line, because the variables alone do not show whether a quote belongs to its value.
+// DeclaredDialect returns the name of the dialect that the first line of text declares, or "". An export or a
+// download begins with that line, because the variables alone do not show whether a quote belongs to its value.
 func DeclaredDialect(text []byte) string {
 	match := declaration().FindSubmatch(text)
 	if match == nil {
 		return ""
 	}
 	return string(match[1])
+}
+
+// Declaration returns the line that DeclaredDialect reads, or nil for a dialect that has none.
+func (d Dialect) Declaration() []byte {
+	if d.d == nil {
+		return nil
+	}
+	return declaration().Find([]byte("# dsv-format: " + d.d.name + "\n"))
 }
 
 // Export returns a file in the dialect that has these variables, in the order of their names.
