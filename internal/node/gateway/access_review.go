@@ -76,6 +76,9 @@ func (r *AuditReader) reviewRights(ctx context.Context, s *Session, q dsv.Review
 	if err != nil {
 		return nil, err
 	}
+	if err := r.checkTarget(s, q, environments); err != nil {
+		return nil, err
+	}
 	now := time.Now().Truncate(time.Microsecond)
 	members := r.peers.AuditCluster(peer.Proof{}, audit.Scope{})
 	need := max(r.member.Quorum.K, len(members.Members())/2+1)

@@ -67,7 +67,7 @@ var accessLines = []line{
 			c.set(auth.Revocation(token.ID), nil)
 		},
 		read: func(r *reader) {
-			found, err := r.api().ReviewAccess(r.ctx, dsv.ReviewQuery{Target: r.name, WithoutUse: true})
+			found, err := r.api().ReviewAccess(r.ctx, dsv.ReviewQuery{Target: "/", WithoutUse: true})
 			r.note("rights", slices.DeleteFunc(found.Rights, func(h dsv.HeldRight) bool { return h.Name != r.name }), err)
 			r.note("verified", found.Verified, nil)
 		},

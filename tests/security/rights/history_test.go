@@ -16,7 +16,7 @@ func TestHistoryOfAccessBeginsWithItsLevel(t *testing.T) {
 	bubble(t, core.Options{Level: format.History.Since() - 1}, func(t *testing.T, c cluster) {
 		review := func(since time.Time) (r dsv.AccessReview, rights []dsv.HeldRight) {
 			time.Sleep(time.Second)
-			q := dsv.ReviewQuery{Target: "shop", Since: since, WithoutUse: true}
+			q := dsv.ReviewQuery{Target: "/", Since: since, WithoutUse: true}
 			r, err := c.gateway.Gateway.Audit.ReviewAccess(t.Context(), c.gateway.Session(), q)
 			c.Must(err)
 			return r, slices.DeleteFunc(r.Rights, func(h dsv.HeldRight) bool { return h.Rule != "shop" })
