@@ -106,7 +106,7 @@ func (w *records) before(tx *counted, logScope string, rec commitlog.Record) {
 
 func (w *records) after(tx *counted, rec commitlog.Record, got meta.Effects) {
 	at := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	if rows, most := tx.rows, mostRows(got)+indexRows(rec); rows > most {
+	if rows, most := tx.rows, mostRows(got)+indexRows(rec)+historyRows(rec); rows > most {
 		w.broken("I15: %s touches %d rows for the record at %v, and may touch %d", thisNode(), rows, at, most)
 	}
 	if want, seen := w.digests[at]; seen {
@@ -167,6 +167,15 @@ func indexRows(rec commitlog.Record) int {
 		return 0
 	}
 	return auth.MaxPrefixes + len(auth.AllVerbs.Names()) + 5 + 2
+}
+
+// historyRows is what the history of access adds to a record of the control topic: it reads the item before and after,
+// and looks for its own row before it writes that.
+func historyRows(rec commitlog.Record) int {
+	if rec.Partition != commitlog.Control {
+		return 0
+	}
+	return 4
 }
 
 // counted is a transaction that counts the rows that are read, written and deleted.
