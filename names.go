@@ -187,7 +187,11 @@ func Unescape(name string) string {
 // checkSpelling refuses a key or a segment unless escape would write it. So no text has two names.
 func checkSpelling(field, name string, escape func(string) string) error {
 	if at := strings.IndexFunc(name, func(r rune) bool { return !inAlphabet(r) && r != '%' }); at >= 0 {
-		return Invalid(field, "has a character outside [A-Za-z0-9._-]: "+adviceOn(field, name, at))
+		if mistake := likelyMistake(field, name, at); mistake != "" {
+			return Invalid(field, "is not valid: "+mistake)
+		}
+		_, size := utf8.DecodeRuneInString(name[at:])
+		return Invalid(field, "has a character that must be escaped: write it as %XX, here "+EscapeSegment(name[at:at+size]))
 	}
 	if strings.Contains(name, "%") && escape(Unescape(name)) != name {
 		return Invalid(field, "has an invalid escape: write %XX in capitals, and only for bytes outside [A-Za-z0-9._/-]")
@@ -195,9 +199,9 @@ func checkSpelling(field, name string, escape func(string) string) error {
 	return nil
 }
 
-// adviceOn says what to do about the character at an offset. Some are seldom meant as a part of a name, and an
-// escape would only turn the mistake into another name.
-func adviceOn(field, name string, at int) string {
+// likelyMistake explains the character at an offset if it is seldom meant as a part of a name, and otherwise returns "".
+// An escape would only turn such a mistake into another name.
+func likelyMistake(field, name string, at int) string {
 	r, size := utf8.DecodeRuneInString(name[at:])
 	rest := name[at+size:]
 	isKey := field == "key"
@@ -209,7 +213,7 @@ func adviceOn(field, name string, at int) string {
 	case r == '@' && isKey && rest != "" && strings.Trim(rest, "-0123456789") == "":
 		return `a version cannot be named with "@" here. Give it separately, as with --version`
 	case r == '/':
-		return `"/" is allowed only in the namespace`
+		return `"/" is allowed only in the namespace, as in shop/tls:cert.pem`
 	case r == ':' && !isKey:
 		return `":" begins a key, and only a namespace is expected here`
 	case r == ',':
@@ -225,7 +229,7 @@ func adviceOn(field, name string, at int) string {
 	case unicode.IsSpace(r) && (at == 0 || strings.TrimSpace(rest) == ""):
 		return "remove the space or line end beside the name"
 	}
-	return "write it as %XX, here " + EscapeSegment(name[at:at+size])
+	return ""
 }
 
 func inAlphabet(r rune) bool {

@@ -29,8 +29,8 @@ func TestEscapedNames(t *testing.T) {
 
 func TestAdviceOnNames(t *testing.T) {
 	for path, want := range map[[2]string]string{
-		{"a", "my key"}: "write it as %XX, here %20", {"caf\u00e9", "k"}: "here %C3%A9", {"a", "me@host"}: "here %40", {"a", "b:c"}: "here %3A",
-		{"a", "A=hunter2"}: "dsvctl secret put KEY", {"a", "db#PASS"}: "as with --field", {"a", "K@2"}: "as with --version", {"a", "b/c"}: "is allowed only in the namespace",
+		{"a", "my key"}: "key has a character that must be escaped: write it as %XX, here %20", {"caf\u00e9", "k"}: "here %C3%A9", {"a", "me@host"}: "here %40", {"a", "b:c"}: "here %3A",
+		{"a", "A=hunter2"}: "dsvctl secret put KEY", {"a", "db#PASS"}: "as with --field", {"a", "K@2"}: "as with --version", {"a", "b/c"}: `key is not valid: "/" is allowed only in the namespace`,
 		{"shop:KEY", "k"}: "begins a key", {"a,b", "k"}: "only one namespace", {"*/dev", "k"}: "makes a pattern", {"a/${ENV}", "k"}: "not expanded",
 		{`a\b`, "k"}: "joined by", {"a", `"K"`}: "remove the quotes", {"a\r", "k"}: "line end",
 	} {
