@@ -45,7 +45,7 @@ func tuneRuntime(ctx context.Context, filling func() bool) {
 // caches fill, or by a quarter if that is more.
 func gcPercent(live uint64) int {
 	const (
-		heapGoal    = 176 << 20
+		heapGoal    = 128 << 20
 		minHeadroom = 32 << 20
 		maxHeadroom = 96 << 20
 	)

@@ -3,7 +3,7 @@ package node
 import "testing"
 
 func TestTheHeadroomShrinksAsTheCachesFill(t *testing.T) {
-	for liveMiB, want := range map[uint64]int{0: 300, 42: 225, 88: 95, 100: 75, 150: 25, 400: 25} {
+	for liveMiB, want := range map[uint64]int{0: 300, 32: 295, 42: 200, 88: 45, 100: 30, 400: 25} {
 		if got := gcPercent(liveMiB << 20); got != want {
 			t.Errorf("%d live MiB get GOGC %d, want %d", liveMiB, got, want)
 		}
