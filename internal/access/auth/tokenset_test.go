@@ -255,7 +255,7 @@ func TestFromProtoReportsEveryFault(t *testing.T) {
 	if e == nil || e.Kind != dsv.KindInvalid {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"id ", "key ", "name ", "created_by ", "empty segment", "outside", "fly", "swim", "expires_us", "created_us"} {
+	for _, want := range []string{"id ", "key ", "name ", "created_by ", "empty segment", "makes a pattern", "fly", "swim", "expires_us", "created_us"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not reported in %v", want, err)
 		}
