@@ -7,9 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate/vault"
 )
 
@@ -135,26 +134,21 @@ func (s *Source) readIdentities(ctx context.Context, server *vault.Client) (err 
 
 // readAll lists a route, and reads each item that still exists.
 func readAll[T any](ctx context.Context, server *vault.Client, route string) (map[string]T, error) {
-	const readers = 8
 	names, err := server.List(ctx, route)
 	if err != nil {
 		return nil, err
 	}
 	var mu sync.Mutex
 	items := map[string]T{}
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(readers)
-	for _, name := range names {
-		group.Go(func() error {
-			var item T
-			found, err := server.Get(ctx, route+"/"+name, &item)
-			if found {
-				mu.Lock()
-				defer mu.Unlock()
-				items[name] = item
-			}
-			return err
-		})
-	}
-	return items, group.Wait()
+	err = fanout.Each(ctx, fanout.Requests, len(names), func(ctx context.Context, i int) error {
+		var item T
+		found, err := server.Get(ctx, route+"/"+names[i], &item)
+		if found {
+			mu.Lock()
+			defer mu.Unlock()
+			items[names[i]] = item
+		}
+		return err
+	})
+	return items, err
 }
