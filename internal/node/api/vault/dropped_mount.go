@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/node/gateway"
 )
 
@@ -26,14 +27,38 @@ type mountLookup struct {
 	path   dsv.Namespace // with the client's namespace in front
 }
 
-// rememberMountLookup stores this lookup of a mount for the later requests on its connection.
-func (c *call) rememberMountLookup() {
+// guardMountLookup stores this lookup of a mount for the later requests on its connection. Through a proxy, those take
+// other connections and reach other nodes. So there it refuses a path that may be a dropped mount, as Vault refuses
+// every path outside its mounts.
+func (c *call) guardMountLookup(found dsv.Mount) error {
 	name := strings.TrimSuffix(c.wildcard(), "/")
 	asked, err := c.mountPath(name)
 	mayBeMount := err == nil && strings.Contains(name, "/") && parseTarget("", name).endpoint == ""
-	if mayBeMount && c.IsFirstOnConnection() {
+	if !mayBeMount {
+		return nil
+	}
+	if c.IsFirstOnConnection() {
 		c.SetConnectionValue(mountLookup{c.Session.Caller.ID, asked})
 	}
+	first := firstSegment(name)
+	isKnown := c.clientNameOf(found.Path) != first || first == defaultMount || path.Base(name) == viewName
+	if isKnown || !c.mayDropMountUnseen() {
+		return nil
+	}
+	// The holders have just confirmed this node's mounts.
+	recorded, err := c.Gateway.Mounts.AppliedMount(asked)
+	if err != nil || recorded.Path != "" || c.isSecretFor(auth.Read, asked) {
+		return err
+	}
+	return invalid("%s is in no enabled mount, and behind a proxy DSV cannot tell whether it is a mount or a path in %s/. "+
+		"Enable the mount that you mean with dsvctl mount create", name, first)
+}
+
+// mayDropMountUnseen reports whether a proxy has relayed the request from Vault's own client. Spring's lacks the header
+// X-Vault-Request. It drops no part of a mount, and would take a refusal for version 1.
+func (c *call) mayDropMountUnseen() bool {
+	isRelayed := c.Header("X-Forwarded-For") != "" || c.Header("Forwarded") != "" || c.Header("Via") != ""
+	return isRelayed && c.Header("X-Vault-Request") != ""
 }
 
 // droppedMount returns the unrecorded mount that the client has looked up and then left out of its path, or zero. A
@@ -145,12 +170,17 @@ func claim(op dsv.Op, secret gateway.Presence, mount dsv.Namespace) dsv.Op {
 // isSecret reports whether the path of a mount lookup is known to name a secret. If so, the path was no mount, and the
 // lookup came from a program whose parallel requests share connections, as Terraform's do.
 func (c *call) isSecret(asked dsv.Namespace) bool {
+	// Such a program may lack the right history, but it writes its other secrets as it writes this one.
+	return c.isSecretFor(routeVerbs(c.Call), asked)
+}
+
+// isSecretFor reports whether a path names a secret on which the caller has verbs.
+func (c *call) isSecretFor(verbs auth.Verb, asked dsv.Namespace) bool {
 	namespace, key := path.Split(asked.String())
 	secret, err := dsv.ParsePath(strings.TrimSuffix(namespace, "/"), key)
-	if err != nil {
+	if err != nil || !c.Session.Can(gateway.OnSecret(verbs, secret)) {
 		return false
 	}
-	// Such a program may lack the right history, but it writes its other secrets as it writes this one.
-	found, err := c.Gateway.Secrets.Presence(c.Context(), c.Session, routeVerbs(c.Call), secret)
+	found, err := c.Gateway.Secrets.Presence(c.Context(), c.Session, verbs, secret)
 	return err == nil && found.Exists
 }

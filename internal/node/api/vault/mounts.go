@@ -112,7 +112,9 @@ func (c *call) findMount() error {
 	if mount.Disabled { // Only its path is left, which works like an unrecorded one.
 		mount = dsv.Mount{Path: mount.Path, Version: 2}
 	}
-	c.rememberMountLookup()
+	if err := c.guardMountLookup(mount); err != nil {
+		return err
+	}
 	data := describeMount(mount)
 	data["path"] = c.clientNameOf(mount.Path) + "/"
 	return c.reply(data)

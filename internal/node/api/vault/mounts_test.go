@@ -33,6 +33,7 @@ func TestMounts(t *testing.T) {
 		"refusals":   testRefusals,
 		"mistyped":   testMistypedMount,
 		"unrecorded": testUnrecordedMountsStayApart,
+		"proxy":      testUnrecordedMountsBehindAProxy,
 		"claims":     testOneUnrecordedMountGetsASecret,
 		"no claims":  testLabelsThatNameNoOwner,
 		"plain":      testPlainValues,
@@ -153,6 +154,22 @@ func testUnrecordedMountsStayApart(t *testing.T, u user) {
 	program.want(t, "GET two/data/db", 200, quiet)
 	program.want(t, whereIs+"two/prod", 200, "")
 	program.want(t, "PUT two/data/other"+anyData, 200, quiet)
+}
+
+func testUnrecordedMountsBehindAProxy(t *testing.T, u user) {
+	relayed := []string{"X-Vault-Request", "true", "X-Forwarded-For", "192.0.2.1"}
+	u.want(t, "PUT relay/data/prod/db"+anyData, 200, "")
+	for _, mount := range []string{"relay/prod", "relay/test"} {
+		u.want(t, whereIs+mount, 400, "dsvctl mount create", relayed...)
+	}
+	for _, path := range []string{"relay", "relay/prod/db", "relay/prod/@all", "relay/data/new", "secret/new"} {
+		u.want(t, whereIs+path, 200, "", relayed...)
+	}
+	u.want(t, whereIs+"relay/test", 200, "", relayed[2:]...)
+	u.want(t, "POST sys/mounts/relay/test"+version2, 200, "")
+	u.at(1).want(t, whereIs+"relay/test/new", 200, `"path":"relay/test/"`, relayed...)
+	u.want(t, "POST sys/mounts/relayed"+version2, 204, "")
+	u.at(1).want(t, whereIs+"relayed/new", 200, `"path":"relayed/"`, relayed...)
 }
 
 func testMountsStayApart(t *testing.T, u user) {
