@@ -169,11 +169,13 @@ func (l *lifecycle) step(m gateway.Meta) {
 		l.inherit()
 	case choice < 7:
 		n := l.rnd.IntN(len(l.versions))
-		v, kind := &l.versions[n], dsv.OpDeleteVersions
+		v := &l.versions[n]
+		op := dsv.Op{Kind: dsv.OpDeleteVersions, Versions: []uint64{uint64(n + 1)}, IgnoreMissing: true}
 		if v.deleted {
-			kind = dsv.OpUndeleteVersions
+			op.Kind = dsv.OpUndeleteVersions
+			op.TTLSeconds = 3600 // It may have expired.
 		}
-		l.write(dsv.Op{Kind: kind, Versions: []uint64{uint64(n + 1)}, IgnoreMissing: true}, m)
+		l.write(op, m)
 		v.deleted, v.expires = !v.deleted, dsv.Time{}
 	default:
 		due := dsv.TimeOf(int64(choice % 3))

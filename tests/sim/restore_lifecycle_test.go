@@ -99,7 +99,7 @@ func TestLifecycleStatesOutlastRepairAndRestore(t *testing.T) {
 			}
 		}
 		for _, key := range []string{"flagged", "expired"} {
-			write(key, dsv.Op{Kind: dsv.OpUndeleteVersions, Versions: []uint64{1}})
+			write(key, dsv.Op{Kind: dsv.OpUndeleteVersions, Versions: []uint64{1}, TTLSeconds: 3600})
 			if got := w.describeEntries(key); !strings.Contains(got, "hidden") {
 				w.t.Errorf("%s after an undelete is\n%s", key, got)
 			}

@@ -47,7 +47,8 @@ func secretUndelete(a *cmdutil.App) *cobra.Command {
 	var tree undeleteOptions
 	cmd := writeCommand(a, &cobra.Command{
 		Use: "undelete ([NS:]KEY | -r NS:)", Short: "Bring the last version of a deleted or expired secret back", Args: cmdutil.Args(1, 1),
-		Long: `Bring the last version of a deleted or expired secret back.
+		Long: `Bring the last version of a deleted or expired secret back. One that has expired
+needs --expires, unless a limit gives it more time.
 
 With -r, bring back what was deleted in and below a namespace since the time of
 --since, or else the latest series of deletes by one caller. At a terminal, the

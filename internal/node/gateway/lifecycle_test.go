@@ -79,7 +79,9 @@ func TestExpiryHoldsWithoutTheLog(t *testing.T) {
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpUpdate}, dsv.CodeExpired)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpPut, IfVersion: num(2)}, dsv.CodeVersionMismatch)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpCreate}, dsv.CodeUnprocessable)
+		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpUndelete}, dsv.CodeUnprocessable)
 		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpCreate, IfLastVersion: num(2), NoExpiry: true}, "")
+		do(t, n, n.Session(), dsv.Op{Kind: dsv.OpUndeleteVersions, Versions: []uint64{2}}, dsv.CodeUnprocessable)
 		endsAtExpiry()
 	})
 }

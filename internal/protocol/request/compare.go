@@ -71,16 +71,25 @@ func (op Op) MayRevive() bool {
 	creates := op.Kind == metapb.OpKind_CREATE || op.Kind == metapb.OpKind_PUT
 	needsLive := op.IfVersion != nil && *op.IfVersion != 0 // The log refuses it.
 	isMeant := op.NoExpiry || op.Forced && !op.AlwaysForced
-	return creates && !needsLive && !isMeant && op.Options.GetExpiresUs() == 0 && op.Options.GetTtlS() == 0
+	givesExpiry := op.Options.GetExpiresUs() != 0 || op.Options.GetTtlS() != 0
+	return !givesExpiry && (op.Undeletes() || creates && !needsLive && !isMeant)
 }
 
-// CheckRevival refuses a write that stores an expired value again without an expiry, since a job that repeats its write
-// would otherwise undo every expiry. expired has, by operation, the meta.Version.Number that has expired. stored is as
-// for CheckReplay.
+// Undeletes reports whether the operation brings stored versions back.
+func (op Op) Undeletes() bool {
+	return op.Kind == metapb.OpKind_UNDELETE || op.Kind == metapb.OpKind_UNDELETE_VERSIONS
+}
+
+// CheckRevival refuses a write that undeletes an expired value or stores it again without an expiry, since a job that
+// repeats its write would otherwise undo every expiry. expired has, by operation, the meta.Version.Number that has
+// expired. stored is as for CheckReplay.
 func (w *Write) CheckRevival(expired map[int]uint64, stored func(dsv.Path, uint64) (dsv.Secret, error)) error {
 	for i, op := range w.Ops {
 		if expired[i] == 0 || !op.MayRevive() {
 			continue
+		}
+		if op.Undeletes() {
+			return WithOp(errRevivalByUndelete, "", w.Path(i).String())
 		}
 		value, err := stored(w.Path(i), expired[i])
 		if err != nil {
@@ -113,6 +122,10 @@ func sameJSON(a, b dsv.Secret) bool {
 	defer clear(second)
 	return firstErr == nil && secondErr == nil && dsv.SecretOf(first).Equal(dsv.SecretOf(second))
 }
+
+var errRevivalByUndelete = dsv.E(dsv.KindUnprocessable, dsv.CodeUnprocessable,
+	"this version has expired, and would come back without an expiry: store a new value, or give it more time "+
+		"(dsvctl secret undelete --expires 7d; delete_version_after in Vault's API)")
 
 var errRevival = dsv.E(dsv.KindUnprocessable, dsv.CodeUnprocessable,
 	"this value has expired, and would come back without an expiry: store a new value, or this one with an expiry "+

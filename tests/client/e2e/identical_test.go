@@ -64,6 +64,9 @@ func TestAnExpiredValueIsNotRevivedUnasked(t *testing.T) {
 	if _, err := c.Put(t.Context(), p, text("value"), nil); dsv.KindOf(err) != dsv.KindUnprocessable {
 		t.Errorf("without an expiry: %v", err)
 	}
+	if _, err := c.Undelete(t.Context(), p, nil); dsv.KindOf(err) != dsv.KindUnprocessable {
+		t.Errorf("an undelete without an expiry: %v", err)
+	}
 	if w, err := c.Put(t.Context(), p, text("value"), &client.WriteOptions{NoExpiry: true}); err != nil || w.Version != 2 {
 		t.Errorf("with NoExpiry: %+v, %v", w, err)
 	}

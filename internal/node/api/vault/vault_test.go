@@ -279,8 +279,10 @@ func testVersionsAndExpiry(t *testing.T, u user) {
 	u.want(t, "GET expiry/data/k?version=1", 200, `{"a":1}`)
 	u.want(t, `PUT expiry/metadata/k {"delete_version_after":0}`, 204, "")
 	u.want(t, "PUT expiry/data/k"+anyData, 400, "this value has expired")
+	u.want(t, `PUT expiry/undelete/k {"versions":[1,12]}`, 400, "this version has expired")
+	u.want(t, `PUT expiry/metadata/k {"delete_version_after":"1h"}`, 204, "")
 	u.want(t, `PUT expiry/undelete/k {"versions":[12]}`, 204, "")
-	u.want(t, "GET expiry/data/k", 200, `"deletion_time":""`)
+	u.want(t, "GET expiry/data/k", 200, `"deletion_time":"2`)
 }
 
 func testRevocationByTheParent(t *testing.T, parent, outsider user) {
