@@ -37,6 +37,12 @@ func exposuresOf(tx store.Txn, p dsv.Partition) (exposures, error) {
 // newest returns the offset of the last record that can have exposed a version, or 0.
 func (t exposures) newest() int64 { return slices.Max(append([]int64{t.imported}, t.compromisedAt...)) }
 
+// HasExposures reports whether any record can have exposed a version of a partition.
+func HasExposures(tx store.Txn, p dsv.Partition) (bool, error) {
+	t, err := exposuresOf(tx, p)
+	return t.newest() > 0, err
+}
+
 // LastExposedImport returns the offset of a partition's newest import of an exposed version, or 0.
 func LastExposedImport(tx store.Txn, p dsv.Partition) (int64, error) {
 	t, err := exposuresOf(tx, p)

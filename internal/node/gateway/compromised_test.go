@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/tests/kit/core"
 )
 
@@ -68,7 +69,10 @@ func TestCompromisedMachines(t *testing.T) {
 		compromise(3, 4)
 		look("one was stolen", "", "4", "A", "B", "C", "D")
 		put(t, n, "A", "new")
-		_, err := send(n, dsv.OpDestroy, n.Session(), request{Path: path("B"), All: true})
+		rollback := dsv.Op{Kind: dsv.OpPut, Key: path("A").Key, Value: dsv.SecretOf([]byte("old")), IfLastVersion: num(2), Force: true}
+		_, _, err := n.Gateway.Secrets.WriteEntry(ctx, n.Session(), path("A").NS, rollback, gateway.PlainForm{}, gateway.Meta{})
+		kind(t, "a rollback through Vault's API", err, dsv.KindUnprocessable)
+		_, err = send(n, dsv.OpDestroy, n.Session(), request{Path: path("B"), All: true})
 		c.Must(err)
 		older = []string{"stolen nodes hold 1 shards each of 1 older versions in app"}
 		look("one has a new value, and one is destroyed", "", "2", "C", "D")
@@ -84,7 +88,9 @@ func TestCompromisedMachines(t *testing.T) {
 		put(t, n, "E", "new")
 		older = []string{"assume that 2 older versions in app have leaked"}
 		look("two have new values", "2", "", "A", "C")
-		put(t, n, "A", "newest")
+		rollback.Value = dsv.SecretOf([]byte("newest"))
+		_, _, err = n.Gateway.Secrets.WriteEntry(ctx, n.Session(), path("A").NS, rollback, gateway.PlainForm{}, gateway.Meta{})
+		c.Must(err)
 		put(t, n, "C", "new")
 		older = []string{"assume that 4 older versions in app have leaked"}
 		look("all have new values", "", "")

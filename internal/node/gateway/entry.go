@@ -96,6 +96,9 @@ func (sec *Secrets) WriteEntry(
 		if hasPlain && form.isPlain || beginsPlain {
 			try.Value, try.JSON = plain.Value, false
 		}
+		if err := sec.refuseExposedRollback(ctx, s, path, try); err != nil {
+			return dsv.Written{}, false, err
+		}
 		if try, err = sec.withDatesOfSameValue(ctx, s, path, try); err != nil {
 			return dsv.Written{}, false, err
 		}
