@@ -46,6 +46,9 @@ func newExport(a *cmdutil.App) *cobra.Command {
 JSON or YAML object, or a folder with a file for each secret. In an object, a
 secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
 output, or YAML with -o yaml, and so does a pipe. JSON can hold only text.
+Such an export refuses a secret that expires or is marked as JSON, since an
+import would store it without that. Give --with-metadata to keep both in YAML,
+or --with-metadata=false if you want only the values.
 
 A file named like .env, prod.env or .env.local gets a variable for each secret.
 --format writes any format of dsvctl env render, whatever the file's name.
@@ -89,12 +92,13 @@ An export is not a backup: it has no history and is not encrypted.`,
 			return err
 		}
 		all, attrs := got.Values(), got.Attributes()
-		if dated := all.CountDated(attrs); dated > 0 && !o.withMetadata {
-			a.Note("note: the expiry or due date of %s is left out; --with-metadata keeps it in a YAML file", output.Pluralize(dated, "secret"))
-		}
-		if objects := all.CountJSONObjects(attrs); objects > 0 && !o.withMetadata {
-			a.Note("note: after an import, Vault's clients would not see the fields of %s; --with-metadata keeps them in a YAML file",
-				output.Pluralize(objects, "secret"))
+		if !cmd.Flags().Changed("with-metadata") {
+			if err := all.CheckValuesSuffice(attrs); err != nil {
+				return err
+			}
+			if due := all.CountDue(attrs); due > 0 {
+				a.Note("note: the due date of %s is left out; --with-metadata keeps it in a YAML file", output.Pluralize(due, "secret"))
+			}
 		}
 		if isFolder {
 			if err := all.WriteFolder(filepath.Clean(to), a.Note); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/disk"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/outfile"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/secretfile"
@@ -72,22 +73,27 @@ func (all Secrets) EncodeShellExport() ([]byte, error) {
 
 func exportLine(names []string) []byte { return []byte("export " + strings.Join(names, " ") + "\n") }
 
-// CountDated counts the secrets whose expiry or due date an export of only the values would lose.
-func (all Secrets) CountDated(attrs map[string]Attributes) (count int) {
-	for name, value := range all {
+// CheckValuesSuffice refuses an export of only the values, if their import would give secrets that last longer or read
+// differently.
+func (all Secrets) CheckValuesSuffice(attrs map[string]Attributes) error {
+	faults := lists.FilterMap(slices.Sorted(maps.Keys(all)), func(name string) (dsv.Fault, bool) {
 		with := attrs[name]
-		ownExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0
-		if ownExpiry || !with.Due.IsZero() && !with.Due.Equal(request.CertificateExpiry(value).Time) {
-			count++
+		if hasOwnExpiry := !with.Expires.IsZero() && with.TTLSeconds == 0; hasOwnExpiry {
+			return dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: "would never expire after an import"}, true
 		}
+		return dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: "would be plain text after an import, and no JSON object"}, with.JSON
+	})
+	if len(faults) == 0 {
+		return nil
 	}
-	return count
+	const detail = "nothing was exported: write YAML with --with-metadata, or give --with-metadata=false for only the values"
+	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults, Detail: detail}
 }
 
-// CountJSONObjects counts the secrets that are marked as JSON objects. An export of only the values loses that mark.
-func (all Secrets) CountJSONObjects(attrs map[string]Attributes) (count int) {
-	for name := range all {
-		if attrs[name].JSON {
+// CountDue counts the secrets whose due date an export of only the values would lose.
+func (all Secrets) CountDue(attrs map[string]Attributes) (count int) {
+	for name, value := range all {
+		if due := attrs[name].Due; !due.IsZero() && !due.Equal(request.CertificateExpiry(value).Time) {
 			count++
 		}
 	}

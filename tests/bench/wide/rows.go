@@ -51,7 +51,7 @@ var rows = []row{
 		name: "dsvctl/list-written-before", batch: reads, before: mark,
 		do: ctl("secret list -r TREE: --written-before MARK -o json"), check: steps(printedNames, hasNames),
 	},
-	{name: "dsvctl/export", batch: reads, do: ctl("secret export -r -n TREE -"), check: steps(printedObject, hasValues)},
+	{name: "dsvctl/export", batch: reads, do: ctl("secret export -r -n TREE --with-metadata=false -"), check: steps(printedObject, hasValues)},
 	{name: "dsvctl/export-env", batch: reads, do: ctl("secret export -n TREE --format env -"), check: printsValues, flat: true},
 	{name: "dsvctl/history", batch: reads, do: ctl("secret history TREE: --limit 1000 -o json"), check: printsKeys, flat: true},
 	{name: "dsvctl/run", batch: reads, do: ctl("run -n TREE -- env"), check: printsValues, flat: true, atMost: dotenv.MaxSecret},
