@@ -40,8 +40,9 @@ has the label not-secret=VALUE.
 
 It searches the names of files too, the history of each git repository in a
 folder, and gzip, bzip2, tar and zip, up to 12 levels deep and to 128 MiB plus
-200 times the size of all inputs. Other archives, links to outside folders, what
-a clone has not fetched and an empty standard input are reported as not read.
+200 times the size of all inputs. Other archives, PDFs, databases, pictures that
+you name, links to outside folders, what a clone has not fetched and an empty
+standard input are reported as not read.
 
 With --staged or --git, each FOLDER is a repository, by default the current one,
 and samples like changeme are skipped. --staged reads only the current values of

@@ -22,6 +22,7 @@ func (s *Scan) Path(ctx context.Context, name string) {
 		s.folder(ctx, tree{name, realPath(name)}, name)
 		return
 	}
+	s.named[name] = true
 	s.file(ctx, name)
 }
 

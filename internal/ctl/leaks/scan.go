@@ -20,11 +20,12 @@ type Scan struct {
 	sources   []Source // of the matcher's values
 	walker    *unpack.Walker
 	histories []*history
+	named     map[string]bool // the inputs that the user has given
 }
 
 // NewScan returns a scan for the values of versions. Call [Scan.Finish] after the last input.
 func NewScan(versions []Version, wanted Wanted) *Scan {
-	s := &Scan{walker: new(unpack.Walker)}
+	s := &Scan{walker: new(unpack.Walker), named: map[string]bool{"-": true}}
 	s.results = results{Report: Report{Findings: []Finding{}, Unread: []Unread{}}, room: maxFindings}
 	var values []valuepart.Part
 	for _, v := range versions {
@@ -72,7 +73,13 @@ func (c contents) Member(name, path string) bool {
 	return true
 }
 
-func (c contents) Unread(name string, reason error) { c.noteFailure(name, reason) }
+// Unread counts a picture only if the user has named it. Nearly every project has icons, and an exit code that is never
+// 0 would hide the archives that were not searched.
+func (c contents) Unread(name string, reason error) {
+	if !errors.Is(reason, unpack.ErrPicture) || c.named[name] {
+		c.noteFailure(name, reason)
+	}
+}
 
 type text struct{ *match.Scanner }
 

@@ -2,6 +2,7 @@ package unpack
 
 import (
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"slices"
 	"strings"
@@ -21,16 +22,28 @@ type format struct {
 	sharedBits int
 	// read consumes the packed data, and at least one byte unless it fails. It is nil if the format cannot be opened.
 	read func(*level) error
+	// refusal is the reason that is reported if read is nil. Without one, the advice is to unpack the data.
+	refusal error
 }
 
-const gitPack = "git"
+// ErrPicture is the reason for a picture, which may show a value that its bytes do not have.
+var ErrPicture = errors.New("it is a picture, whose pixels are not read: look at it, or scan the text that OCR finds in it")
 
-func (f *format) refusal() string {
-	if f.name == gitPack {
-		return "it has packed git objects: clone or unpack the repository, and scan that with --git"
-	}
-	return "it has data that is packed with " + f.name + ": unpack it, and scan its contents"
+var (
+	errGitPack  = errors.New("it has packed git objects: clone or unpack the repository, and scan that with --git")
+	errPDF      = errors.New("it is a PDF, whose typeset text cannot be searched: scan what pdftotext makes of it")
+	errDatabase = errors.New("it is a database, which may split or compress a value: scan a dump of it as text")
+)
+
+// opaqueMagics has the beginnings of files that can hold a value without having its bytes in a row.
+var opaqueMagics = map[error][]string{
+	ErrPicture:  {"\x89PNG\r\n", "\xff\xd8\xff", "GIF87a", "GIF89a", "II*\x00", "MM\x00*"},
+	errPDF:      {"%PDF-"},
+	errDatabase: {"SQLite format 3\x00", "PGDMP\x01", "REDIS00", "PAR1\x15", "Obj\x01"},
 }
+
+// isWebP tells a picture from the other contents of a RIFF file.
+func isWebP(head []byte) bool { return len(head) > 8 && hasPrefix(head[8:], "WEBP") }
 
 var (
 	formats      []format
@@ -52,7 +65,7 @@ func init() {
 		{name: "zip", magic: zipMagic, isHeader: isZipMember, read: (*level).readZip},
 		{name: "bzip2", magic: "BZh", isHeader: isBzip2, weak: true, read: (*level).readBzip2},
 		zlibFormat,
-		{name: gitPack, magic: "PACK\x00\x00\x00", isHeader: isGitPack},
+		{magic: "PACK\x00\x00\x00", isHeader: isGitPack, refusal: errGitPack},
 		{name: "xz", magic: "\xfd7zXZ\x00", isHeader: isXZ},
 		{name: "zstd", magic: "\x28\xb5\x2f\xfd", isHeader: isZstd},
 		{name: "lz4", magic: "\x04\x22\x4d\x18", isHeader: isLZ4},
@@ -67,6 +80,12 @@ func init() {
 		{name: "snappy", magic: "\xff\x06\x00\x00sNaPpY"},
 		{name: "cab", magic: "MSCF\x00\x00\x00\x00"},
 		{name: "xar", magic: "xar!\x00"},
+		{magic: "RIFF", isHeader: isWebP, weak: true, onlyHead: true, refusal: ErrPicture},
+	}
+	for refusal, magics := range opaqueMagics {
+		for _, magic := range magics {
+			formats = append(formats, format{magic: magic, refusal: refusal})
+		}
 	}
 	for _, magic := range documentMagics {
 		formats = append(formats, format{name: "zlib", magic: magic, isHeader: isDocumentPart, weak: true, read: (*level).readDocumentPart})

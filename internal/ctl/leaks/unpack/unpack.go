@@ -8,6 +8,7 @@ package unpack
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -225,7 +226,7 @@ func (l *level) passToNextMagic() {
 func (l *level) open(f *format) {
 	switch {
 	case f.read == nil:
-		l.report(errors.New(f.refusal()))
+		l.report(cmp.Or(f.refusal, fmt.Errorf("it has data that is packed with %s: unpack it, and scan its contents", f.name)))
 		l.pass(1)
 	case l.depth == MaxDepth:
 		l.report(errTooDeep)

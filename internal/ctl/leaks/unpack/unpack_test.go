@@ -176,7 +176,7 @@ func TestWhereTheValueIsFound(t *testing.T) {
 		{"zip behind a script", slices.Concat([]byte("#!/bin/sh\n"), deflated("a", log)), "in!a"},
 		{"stored, of unknown size", zipped(zip.FileHeader{Name: "a.jar"}, false, deflated("b", log)), "in!a.jar!b"},
 		{"comment in a zip", zipped(zip.FileHeader{Name: "a", Comment: value}, false, nil), "in"},
-		{"stream of a PDF", slices.Concat([]byte("%PDF-1.4\nstream\r\n"), packed(zlib.NewWriter, log), []byte("\nendstream")), "in!(compressed part)"},
+		{"stream of a PDF", slices.Concat([]byte("<<>>\nstream\r\n"), packed(zlib.NewWriter, log), []byte("\nendstream")), "in!(compressed part)"},
 		{"text of a PNG", slices.Concat([]byte("\x89PNG...zTXtComment\x00\x00"), packed(zlib.NewWriter, log)), "in!(compressed part)"},
 		{"UTF-8 text of a PNG", slices.Concat([]byte("\x89PNG...iTXtXMP\x00\x01\x00en\x00\x00"), packed(zlib.NewWriter, log)), "in!(compressed part)"},
 		{"Helm's release", slices.Concat([]byte("data:\n  release: "), encoded(encoded(gzipped(log)))), "in!(base64 in line 2)!(base64 in line 1)"},
