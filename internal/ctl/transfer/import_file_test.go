@@ -93,7 +93,8 @@ func TestFilesWithoutFlags(t *testing.T) {
 		{"a.properties", "a.b=c\nd=\na.b=c", "a.b=c", "line 2: a field is empty"},
 
 		// An escape that tools read differently is named.
-		{".env", `A=one\ntwo`, `A=one\ntwo`, `with \n as a newline, as sops writes it`},
+		{".env", `A=one\ntwo`, "refused", "as a newline, as sops writes it"},
+		{".env", `A=C:\new`, `A=C:\new`, ""},
 		{".env", `A=CORP\ann`, `A=CORP\ann`, "as a shell, systemd and Java read it"},
 		{".env", `A="\u00e4"`, `A=\u00e4`, "or as an escape"},
 		{".env", `A='-----BEGIN K-----\nx'`, `A=-----BEGIN K-----\nx`, "put it in double quotes"},

@@ -107,7 +107,7 @@ func (f *File) checkAmbiguity(it *item, read parsedValue, literal bool) (faults,
 			fix:      `--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; otherwise write the value in single quotes`,
 		})
 	}
-	if it.quote == 0 && hasEscapedLineEnds(read.value) {
+	if it.quote == 0 && bytes.Contains(raw, []byte(`\n`)) && !json.Valid(raw) && !windowsPath.Match(raw) {
 		ambiguities = append(ambiguities, ambiguity{
 			readings: `with \n as two characters, or as a newline, as sops writes it`,
 			fix:      "if it is a newline, put the value in double quotes, or import what sops -d --output-type json prints; if not, give --literal",
@@ -138,8 +138,6 @@ func (it *item) keptEscapes(raw []byte) []dsv.Fault {
 	switch bare := it.quote == 0; {
 	case !bytes.Contains(raw, []byte(`\`)):
 		return nil
-	case bare && bytes.Contains(raw, []byte(`\n`)) && !json.Valid(raw):
-		other = `with \n as a newline, as sops writes it`
 	case bare && !windowsPath.Match(raw):
 		other = "without it, as a shell, systemd and Java read it"
 	case it.quote == '"' && unknownEscape.Match(raw):
