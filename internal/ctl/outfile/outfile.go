@@ -40,14 +40,20 @@ func Prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*Fil
 	if err != nil {
 		return nil, err
 	}
-	if room := int64(size) - t.size; t.size >= 0 && room > 0 {
-		if _, err := t.f.WriteAt(bytes.Repeat([]byte("\n"), int(room)), t.size); err != nil {
-			t.Discard()
-			return nil, WriteError(name, err)
-		}
+	if err := t.reserve(size); err != nil {
+		t.Discard()
+		return nil, WriteError(name, err)
 	}
 	t.preparedInfo, _ = os.Stat(name)
 	return t, nil
+}
+
+// reserve grows a regular file to size with empty lines, so that a full disk cannot cut its new content off.
+func (t *File) reserve(size int) (err error) {
+	if room := int64(size) - t.size; t.size >= 0 && room > 0 {
+		_, err = t.f.WriteAt(bytes.Repeat([]byte("\n"), int(room)), t.size)
+	}
+	return err
 }
 
 func open(ctx context.Context, name string, mode fs.FileMode) (*File, error) {
@@ -215,7 +221,11 @@ func (t *File) Commit(b []byte) error {
 		_, err = t.f.Write(b)
 		return WriteError(t.name, errors.Join(err, t.f.Close()))
 	}
-	if t.mode != 0 {
+	if t.temp == nil {
+		holdOffReaders(t.f)
+		err = t.reserve(len(b))
+	}
+	if err == nil && t.mode != 0 {
 		err = t.f.Chmod(t.mode)
 	}
 	if err == nil {

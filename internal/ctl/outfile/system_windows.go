@@ -77,3 +77,6 @@ func openInPlace(path string, mode fs.FileMode) (*os.File, error) {
 }
 
 func describeAccess(fs.FileInfo) string { return "by its access control list" }
+
+// holdOffReaders does nothing, since only Linux has leases.
+func holdOffReaders(*os.File) {}

@@ -61,7 +61,7 @@ func (o *OutFlags) Prepare(ctx context.Context, size int) (*outfile.File, error)
 
 // WriteOut writes secret text to the file of --out, or else to standard output.
 func WriteOut(ctx context.Context, a *cmdutil.App, out *OutFlags, text []byte) error {
-	file, err := out.Prepare(ctx, len(text))
+	file, err := out.Prepare(ctx, 0) // Readers would see reserved room as a part of the old value.
 	if err != nil {
 		return err
 	}
