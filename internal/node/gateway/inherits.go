@@ -59,18 +59,19 @@ func (sec *Secrets) SetInherits(
 	if _, err := sec.confirmNamespace(ctx, s, ns, dsv.ReadOptions{}); err != nil {
 		return out, err
 	}
-	if err := sec.checkReaders(ctx, s, ns, r.Inherits); err != nil {
-		return out, err
-	}
+	// A layer that may be misspelt is reported first, so that nobody is given rights in it.
+	lockOut := sec.checkReaders(ctx, s, ns, r.Inherits)
 	if r.DryRun {
 		s.Recorder.Annotate(audit.Entry{Operation: dsv.AuditList, Detail: "dry run of inherits"})
 	}
 	err = sec.newLayeredRead(s, dsv.EnvironmentOptions{}, false).run(ctx, append(slices.Clone(r.Inherits), ns), func(src *layerSource) (err error) {
 		if !r.DryRun {
-			return layers.CheckInUse(ctx, src, ns, r.Inherits)
+			return cmp.Or(layers.CheckInUse(ctx, src, ns, r.Inherits), lockOut)
 		}
-		out, err = layers.Plan(ctx, src, ns, r)
-		return err
+		if out, err = layers.Plan(ctx, src, ns, r); len(out.Unused) > 0 {
+			return err
+		}
+		return cmp.Or(lockOut, err)
 	})
 	if err != nil || r.DryRun {
 		return out, err

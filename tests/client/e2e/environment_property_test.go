@@ -187,7 +187,7 @@ func (h *history) record(ns dsv.Namespace, inherits []dsv.Namespace) {
 	h.note("inherit", append(slices.Clone(inherits), ns)...)
 	_, err := h.c.SetInherits(h.Context(), ns, dsv.InheritsRequest{Inherits: inherits}, nil)
 	isMisspelt := !h.model.isNew(ns) && slices.ContainsFunc(inherits, h.model.isNew)
-	if h.model.locksOut(ns, inherits) && (!isMisspelt || !h.c.EndToEnd()) { // An end-to-end client checks the names first.
+	if h.model.locksOut(ns, inherits) && !isMisspelt {
 		wantError(h.T, err, dsv.CodeReadersLockedOut)
 		return
 	}
