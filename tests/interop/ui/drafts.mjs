@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import {
+  answer,
   api,
   button,
   click,
@@ -418,7 +419,7 @@ test("a colon in a new key does not send its value to another namespace", async 
     await type(dialog(page), "Value", "typed");
     await click(page, "Create");
     await see(page, "The two fields name different secrets");
-    await click(page, "Cancel");
+    await answer(page, "accept", () => click(page, "Cancel"));
   }
   await click(page, "New secret");
   await type(dialog(page), "Namespace", "colon");

@@ -153,7 +153,8 @@ test("unsaved changes outlast a filter, another page and the session, and go onl
   await type(page.getByRole("dialog"), "Value", "typed");
   await answer(page, "dismiss", () => page.keyboard.press("Escape"));
   await answer(page, "dismiss", () => page.evaluate(() => history.back()));
-  await click(page, "Cancel");
+  await answer(page, "dismiss", () => click(page, "Cancel"));
+  await answer(page, "accept", () => click(page, "Cancel"));
   assert.doesNotMatch(await page.evaluate(() => JSON.stringify([sessionStorage, localStorage])), /drafted/);
 
   async function signInAgain(as) {

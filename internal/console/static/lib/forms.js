@@ -143,7 +143,7 @@ export function mayLeaveDialog(only) {
 export function dialogActions(closeText, ...others) {
   const close = button(closeText, () => {
     const dialog = close.closest("dialog");
-    if (!isSending(dialog)) closeDialog(dialog);
+    if (dialog && !isSending(dialog) && mayLeaveDialog(dialog)) closeDialog(dialog);
   });
   return div("actions end", close, others);
 }
