@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // DestroyIndex records which versions were destroyed explicitly, and which have only moved. It accepts rows from any
@@ -24,6 +25,7 @@ type destroyEntry struct {
 	through    uint64          // those destroys and the moves cover the versions up to this one
 	movesOut   []Move          // away from this name
 	lastMoveIn Move            // the last move to this name
+	isRead     bool            // AddMovesOf has added all rows of this name
 }
 
 func (f *DestroyIndex) entry(path dsv.Path) *destroyEntry {
@@ -67,6 +69,44 @@ func (f *DestroyIndex) AddRow(r *metapb.Row) {
 			f.addVersion(path, n, v)
 		}
 	}
+}
+
+// AddMovesOf reads from a store what is needed to follow the versions that have moved away from a name, through any
+// partitions.
+func (f *DestroyIndex) AddMovesOf(tx store.Txn, partitions int, path dsv.Path) error {
+	secret, _, err := LookupSecret(tx, PartitionOf(path.NS, partitions), path)
+	if err != nil || secret.GetMovedOffset() == 0 {
+		return err
+	}
+	return f.addName(tx, partitions, path)
+}
+
+// addName adds the rows of a name, and of all names to which its versions have moved.
+func (f *DestroyIndex) addName(tx store.Txn, partitions int, path dsv.Path) error {
+	s := f.entry(path)
+	if s.isRead {
+		return nil
+	}
+	s.isRead = true
+	p := PartitionOf(path.NS, partitions)
+	secret, err := store.Value(tx, secretKey(p, path))
+	if err != nil || secret == nil {
+		return err
+	}
+	f.AddRow(&metapb.Row{Key: secretKey(p, path), Value: secret})
+	err = store.Scan(tx, versionPrefix(p, path), func(row store.Row) error {
+		f.AddRow(&metapb.Row{Key: row.Key, Value: row.Value})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, move := range s.movesOut {
+		if err := f.addName(tx, partitions, move.To); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (f *DestroyIndex) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow) {
@@ -140,6 +180,12 @@ func (f *DestroyIndex) ExplicitlyDestroyed(path dsv.Path, n uint64) bool {
 	}
 	s := f.secrets[path]
 	return s != nil && (s.named[n] && !trimmed || n <= s.through)
+}
+
+// DestroyedAfterMove reports whether a version has moved, and is explicitly destroyed.
+func (f *DestroyIndex) DestroyedAfterMove(path dsv.Path, n uint64) bool {
+	_, moved := f.moveOf(path, n)
+	return moved && f.ExplicitlyDestroyed(path, n)
 }
 
 // TornMoves returns the moves that would leave a secret under neither name if each partition were restored to its

@@ -54,6 +54,11 @@ func (d *SuspectFinder) AddNewest(chunk *metapb.Chunk) error {
 	return d.destroys.Add(chunk)
 }
 
+// DestroyedAfterMove is [DestroyIndex.DestroyedAfterMove] for the newest snapshots.
+func (d *SuspectFinder) DestroyedAfterMove(path dsv.Path, n uint64) bool {
+	return d.destroys.DestroyedAfterMove(path, n)
+}
+
 // Any reports whether there can be suspect versions, given the newest snapshots. If not, AddRestored is not needed.
 func (d *SuspectFinder) Any() bool { return len(d.destroys.moves) > 0 || len(d.destroyedCopies()) > 0 }
 
@@ -105,7 +110,7 @@ func (d *SuspectFinder) AddRestored(chunk *metapb.Chunk) error {
 // arrived there as destroyed, because a later destroy of such a version leaves no trace.
 func (d *SuspectFinder) newName(at Location) (_ dsv.Path, isSuspect bool) {
 	chain := d.destroys.moveChain(at.Path, at.Number)
-	isSuspect = len(chain) > 0 && d.destroys.ExplicitlyDestroyed(at.Path, at.Number)
+	isSuspect = d.DestroyedAfterMove(at.Path, at.Number)
 	for _, move := range chain {
 		isSuspect = isSuspect || at.Number <= move.row.GetDestroyedTo()
 		at = Location{move.To, move.NumberInCopy(at.Number)}

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
+	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -117,6 +118,26 @@ func TestRestoreAcrossMoves(t *testing.T) {
 		s.wantNoValue("early", "twice2")
 		s.move("across", elsewhere("across"), "a", "b")
 		s.wantValues(elsewhere("across"), "a", "b")
+	})
+}
+
+// Two of four backups have the shards, and none is trusted. A restore must not take the destroy for a loss.
+func TestBackupsLackWhatWasDestroyedAfterAMove(t *testing.T) {
+	long.Only(t)
+	withTrimStoryIn(t, 2, func(s *trimStory) {
+		s.puts("leaked", "a", "b")
+		time.Sleep(15 * time.Second)
+		s.backUpNext()
+		s.backUpNext()
+		s.move("leaked", elsewhere("leaked"), "a", "b")
+		s.do(elsewhere("leaked"), dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{2}})
+		time.Sleep(time.Second)
+		s.backUpNext()
+		s.backUpNext()
+
+		said := s.restoreAllBy(rebuild.Options{Keep: []string{s.kept.ID}})
+		s.wantSaid(said, "destroyed between the backups, and so restored as destroyed: version 2 of "+simPath("leaked").String())
+		s.wantValues("leaked", "a", "")
 	})
 }
 

@@ -176,6 +176,7 @@ func mayHaveCommitted(status meta.TxStatus) bool {
 // or moved them. Of a whole range of versions it handles no more than budget allows, and clearDestroyed does the rest.
 func (s *Shards) dropDestroyedBy(tx store.Txn, d *meta.Decision, i int, budget *int, out *shardChanges) error {
 	o := d.Ops[i]
+	out.destroyed = out.destroyed || o.Kind == metapb.OpKind_DESTROY || o.Kind == metapb.OpKind_PURGE
 	for _, set := range o.DestroyedSets {
 		if err := dropDestroyed(tx, o.Path.NS, set, out); err != nil {
 			return err

@@ -19,6 +19,8 @@ const (
 	evictInterval    = 5 * time.Minute
 	// evictBatchSize is how many kept shards one store transaction checks.
 	evictBatchSize = 256
+	// searchPause is how many times as long as a search for destroyed copies has taken the next one waits.
+	searchPause = 10
 )
 
 // evictor removes the shards of trimmed versions that backups need no longer.
@@ -27,14 +29,19 @@ type evictor struct {
 	partitions *Partitions
 	shards     *Shards
 
-	mu  sync.Mutex
-	due time.Time // of the next eviction
+	mu        sync.Mutex
+	due       time.Time // of the next eviction
+	searchDue time.Time // of the next search for destroyed copies
 }
 
-// evictKept removes the kept shards that have expired, and the oldest ones if their quota is nearly used up.
+// evictKept removes the kept shards that have expired or whose copies are destroyed, and the oldest ones if their quota
+// is nearly used up.
 func (ev *evictor) evictKept(ctx context.Context, now time.Time) error {
 	ev.mu.Lock()
 	defer ev.mu.Unlock()
+	if err := ev.followDestroys(ctx); err != nil {
+		return err
+	}
 	used := ev.shards.kept.bytes.Load()
 	crowded := used > ev.shards.kept.maxBytes/8*7
 	if used == 0 || !crowded && now.Before(ev.due) {
@@ -69,6 +76,72 @@ func (ev *evictor) evictKept(ctx context.Context, now time.Time) error {
 	}
 	ev.due = now.Add(max(evictInterval, trimmedRetention-now.Sub(oldestLeft)))
 	return nil
+}
+
+// followDestroys calls evictDestroyed if a record may have given it work. That record cannot do the work itself, because
+// the two names of a move may lie in partitions that are applied in any order.
+func (ev *evictor) followDestroys(ctx context.Context) error {
+	began := time.Now()
+	pending := &ev.shards.kept.destroyPending
+	if began.Before(ev.searchDue) || !pending.Swap(false) {
+		return nil
+	}
+	keepsMore := ev.shards.clearPending.Load() // A long history is kept in steps.
+	err := ev.evictDestroyed(ctx)
+	if err != nil || keepsMore {
+		pending.Store(true)
+	}
+	ev.searchDue = time.Now().Add(searchPause * time.Since(began))
+	return err
+}
+
+// evictDestroyed removes the kept shards of versions that were destroyed after a move. That leaves no gap, because a
+// backup without such a shard has the destroy.
+func (ev *evictor) evictDestroyed(ctx context.Context) error {
+	if ev.shards.kept.bytes.Load() == 0 {
+		return nil
+	}
+	destroyed, err := Read(ev.db, ev.destroyedAfterMoves)
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(destroyed, evictBatchSize) {
+		err := ev.shards.update(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
+			for _, ref := range batch {
+				if err := dropMaybeKept(tx, ref, out); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (ev *evictor) destroyedAfterMoves(tx store.Txn) (destroyed []state.ShardRef, _ error) {
+	var destroys meta.DestroyIndex
+	var last dsv.Path
+	for _, p := range ev.partitions.data {
+		err := state.EachKept(tx, p.id, func(k state.KeptShard) error {
+			if k.Path != last {
+				last = k.Path
+				if err := destroys.AddMovesOf(tx, len(ev.partitions.data), k.Path); err != nil {
+					return err
+				}
+			}
+			if destroys.DestroyedAfterMove(k.Path, k.Version) {
+				destroyed = append(destroyed, k.ShardRef)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return destroyed, nil
 }
 
 // evictionCutoff returns the time up to which kept shards must be evicted to free a quarter of their quota.

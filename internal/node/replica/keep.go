@@ -25,6 +25,8 @@ type keptShards struct {
 	maxBytes int64
 	bytes    atomic.Int64
 	lastTrim atomic.Int64 // µs
+	// destroyPending means that a kept shard may be that of a version which was destroyed under a later name.
+	destroyPending atomic.Bool
 	// unseenTrims has for each partition the offset of a trim for which this store has kept nothing and noted no gap,
 	// or 0.
 	unseenTrims []int64

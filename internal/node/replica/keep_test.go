@@ -279,3 +279,37 @@ func TestLoweredLimitIsKeptAndClearedInSteps(t *testing.T) {
 		c.want("after the destroy", 0, 0)
 	})
 }
+
+func TestDestroyUnderALaterNameClearsMovedShards(t *testing.T) {
+	withTrimming(t, func(t *testing.T, c *trimming) {
+		c.limit = 0
+		move := func(from, to string) {
+			var copied int64
+			for range 2 {
+				_, copied = c.do([]core.Op{{Kind: metapb.OpKind_PUT, Key: to, Value: "v"}})
+			}
+			moved := &metapb.OpOptions{IfUnchangedSince: &copied, MovedTo: &metapb.Copy{Namespace: "app", Key: to, Offset: copied}}
+			c.do([]core.Op{{Kind: metapb.OpKind_PURGE, Key: from, Options: moved}})
+		}
+		c.put()
+		_, before := c.put()
+		move("K", "L")
+		move("L", "M")
+		time.Sleep(2 * time.Second)
+		c.want("after two moves", 6, 2)
+
+		c.do([]core.Op{{Kind: metapb.OpKind_DESTROY, Key: "M", Versions: []uint64{1}}})
+		time.Sleep(2 * time.Second)
+		c.want("after the destroy of one version", 3, 1)
+
+		c.do([]core.Op{{Kind: metapb.OpKind_PURGE, Key: "M"}})
+		c.n.Stop()
+		c.n.Start()
+		c.n.Ready()
+		time.Sleep(2 * time.Second)
+		c.want("after a purge and a restart", 0, 0)
+		if !c.covers(before)[0] {
+			t.Error("backups would no longer fit one from before the moves")
+		}
+	})
+}

@@ -61,6 +61,7 @@ type shardChanges struct {
 	freed        []freedQuota // what no longer counts as staged
 	clearPending bool         // versions are destroyed whose shards are still here
 	trimmed      bool         // max_versions has destroyed a version
+	destroyed    bool         // a destroy or a purge has committed
 	due          FirstDue     // of the shards that are noted as missing
 
 	shards, missing, staged, damaged, keptBytes int64 // changes of the counters
@@ -99,6 +100,7 @@ func newShards(e *env, cfg Config, db *Database, partitions *Partitions, identit
 	}
 	s.kept.maxBytes = cmp.Or(cfg.KeptBytes, defaultKeptBytes)
 	s.clearPending.Store(true)
+	s.kept.destroyPending.Store(true)
 	return s
 }
 
@@ -173,6 +175,9 @@ func (s *Shards) publish(out *shardChanges) {
 		s.kept.lastTrim.Store(time.Now().UnixMicro())
 	}
 	s.kept.bytes.Add(out.keptBytes)
+	if out.destroyed {
+		s.kept.destroyPending.Store(true)
+	}
 	s.counts.shards.Add(out.shards)
 	s.countMissing(out.missing, out.due)
 	s.counts.staged.Add(out.staged)

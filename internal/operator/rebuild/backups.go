@@ -89,7 +89,7 @@ func (b *rebuild) backupSnapshots(
 		from = append(from, c.same)
 		losses += len(c.shardless) + len(c.unsure) + c.lostValues()
 	}
-	b.printDoubts(ctx, nodes, from)
+	b.printDoubts(ctx, from)
 	lostByMoves, err := b.countLostByMoves(ctx, from, conf)
 	if err != nil {
 		return nil, nil, err

@@ -86,7 +86,8 @@ func (b *rebuild) restorableOf(ctx context.Context, same, nodes []*reported, con
 			}
 			copyDestroyed := e.Moved() && b.destroys.ExplicitlyDestroyed(e.Path, e.Number)
 			if few && r.allListed || e.ExplicitlyDestroyed && trusted || copyDestroyed {
-				e.ExplicitlyDestroyed = e.ExplicitlyDestroyed || copyDestroyed || bySet[e.Set].ExplicitlyDestroyed
+				claimed := b.doubts.DestroyedAfterMove(e.Path, e.Number) // Nodes then drop its shards, so it is no loss.
+				e.ExplicitlyDestroyed = e.ExplicitlyDestroyed || copyDestroyed || claimed || bySet[e.Set].ExplicitlyDestroyed
 				bySet[e.Set] = e
 			}
 		}

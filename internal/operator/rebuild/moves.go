@@ -12,8 +12,16 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// indexDestroys sets b.fates from the newest trusted snapshot of each partition.
+// indexDestroys sets b.doubts from the newest snapshot of each partition, and b.destroys from the newest trusted one.
 func (b *rebuild) indexDestroys(ctx context.Context, nodes []*reported, conf meta.Config) error {
+	b.doubts = meta.SuspectFinder{}
+	for p := range b.partitions() {
+		for _, same := range slices.Backward(bySnapshot(nodes, p)) {
+			if readSnapshot(ctx, same, dsv.Partition(p), b.doubts.AddNewest) == nil { // compare names those that fail.
+				break
+			}
+		}
+	}
 	b.destroys = meta.DestroyIndex{}
 	trusted := filter(nodes, b.trusts)
 	if !conf.Level.Has(format.IfUnchanged) || len(trusted) == 0 {
@@ -74,28 +82,22 @@ func (b *rebuild) countLostByMoves(ctx context.Context, from [][]*reported, conf
 
 // printDoubts names the versions that come back although they may have been destroyed after a move. It believes
 // any backup, since it changes nothing.
-func (b *rebuild) printDoubts(ctx context.Context, nodes []*reported, from [][]*reported) {
-	var doubts meta.SuspectFinder
+func (b *rebuild) printDoubts(ctx context.Context, from [][]*reported) {
 	destroyed := map[meta.Location]bool{}
 	for p := range b.partitions() {
-		for _, same := range slices.Backward(bySnapshot(nodes, p)) {
-			if readSnapshot(ctx, same, dsv.Partition(p), doubts.AddNewest) == nil { // compare has named those that fail.
-				break
-			}
-		}
 		for _, e := range b.destroyed[p] {
 			destroyed[meta.Location{Path: e.Path, Number: e.Number}] = true
 		}
 	}
-	if !doubts.Any() {
+	if !b.doubts.Any() {
 		return
 	}
 	for p := range b.partitions() {
-		if err := readSnapshot(ctx, from[p], dsv.Partition(p), doubts.AddRestored); err != nil {
+		if err := readSnapshot(ctx, from[p], dsv.Partition(p), b.doubts.AddRestored); err != nil {
 			b.printf("WARNING: %s could not be searched for versions that were destroyed after a move: %v", b.partitionName(p), err)
 		}
 	}
-	for _, d := range doubts.List() {
+	for _, d := range b.doubts.List() {
 		if !destroyed[d.Location] {
 			b.printf("WARNING: version %d of %s comes back, and may have been destroyed under the name %s. If so, destroy it again",
 				d.PublicNumber, d.Path, d.NewName)

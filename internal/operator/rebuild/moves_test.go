@@ -99,7 +99,7 @@ func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
 		b.trust = []string{"n1", "n2"}
 		c.Must(b.indexDestroys(t.Context(), nodes, c.Config()))
 		b.destroyed = [][]meta.DestroyedVersion{b.restorableOf(t.Context(), nodes[:1], nodes, c.Config(), 0).destroyed}
-		b.printDoubts(t.Context(), nodes, [][]*reported{nodes[:1]})
+		b.printDoubts(t.Context(), [][]*reported{nodes[:1]})
 		var named []string
 		for _, m := range regexp.MustCompile(`version 1 of old:(\w+) comes back.* new:(\w+)`).FindAllStringSubmatch(said.String(), -1) {
 			named = append(named, m[1]+" "+m[2])

@@ -57,7 +57,8 @@ type rebuild struct {
 	restoring bool             // dir was made by dsvctl restore, and has had no log yet
 
 	destroyed [][]meta.DestroyedVersion // by partition, the versions that a restore brings back as destroyed
-	destroys  meta.DestroyIndex         // of the versions in the backups of a restore
+	destroys  meta.DestroyIndex         // of the versions in the trusted backups of a restore
+	doubts    meta.SuspectFinder        // the same by the word of any backup
 
 	revocations []*auth.Setting // that the chosen settings lack, and that the new log repeats
 }
