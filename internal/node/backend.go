@@ -30,6 +30,7 @@ const (
 // backend opens the store that store.driver names, and removes the stores that the node had before.
 type backend struct {
 	connect driver.Open // nil for Badger and memory
+	drivers map[string]driver.Open
 	client  driver.Config
 	owner   string
 	dir     *dataDir
@@ -42,6 +43,7 @@ func (n *Node) newBackend() (*backend, error) {
 	name := n.cfg.Store.Name()
 	b := &backend{
 		connect: n.env.Drivers[name],
+		drivers: n.env.Drivers,
 		client:  n.creds.database,
 		owner:   fmt.Sprintf("%s of cluster %s", n.cfg.Node.ID, n.cfg.Cluster.ID),
 		dir:     n.dir,
@@ -137,11 +139,11 @@ func needsOperator(err error) bool {
 }
 
 // dropOldStores waits until the replica has all its shards. Then it deletes the stores of other drivers in the data
-// directory, and the database's rows under other root keys. A node in memory deletes nothing. It returns nil if ctx
-// ends first.
+// directory, the rows in earlier databases, and the database's rows under other root keys. A node in memory deletes
+// nothing. It returns nil if ctx ends first.
 func (b *backend) dropOldStores(ctx context.Context, o *openedParts) error {
 	dirs := b.dir.oldStores()
-	if len(dirs) == 0 && o.database == nil {
+	if len(dirs) == 0 && len(o.servers.Old) == 0 && o.database == nil {
 		return nil
 	}
 	if !awaitRepair(ctx, o.rep) {
@@ -169,7 +171,7 @@ func (b *backend) dropOldStores(ctx context.Context, o *openedParts) error {
 		}
 		b.logger.Info("the store has all its shards, and that of the earlier driver is deleted", "dir", dir)
 	}
-	return nil
+	return b.dropOldServers(ctx, o.servers)
 }
 
 // awaitRepair waits until rep has all its shards, and reports false if ctx ends before.

@@ -3,13 +3,19 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
@@ -123,6 +129,109 @@ func TestDatabaseKeepsTheSharesOfItsRows(t *testing.T) {
 			}
 			if read(t, newDisk, place, sharesName) != shares {
 				t.Error("the shares that open the rows are lost")
+			}
+		})
+	}
+}
+
+// movingNode is a data directory whose node opens one store after the other. Its servers are directories of SQLite.
+type movingNode struct {
+	t       *testing.T
+	dir     string
+	servers map[string]string // by address
+}
+
+func (m *movingNode) connect(ctx context.Context, c driver.Config) (driver.DB, error) {
+	if m.servers[c.Addresses[0]] == "" {
+		return nil, errors.New("no route to host")
+	}
+	return sqlite.Open(ctx, driver.Config{Dir: m.servers[c.Addresses[0]]})
+}
+
+// open writes a row on a server, or in Badger if address is empty. It returns what the node does after its repair.
+func (m *movingNode) open(address, passwordFile string) (repaired func() error) {
+	ctx := m.t.Context()
+	b := &backend{
+		drivers: map[string]driver.Open{config.Postgres: m.connect},
+		client:  driver.Config{Addresses: []string{address}, Namespace: "dsv_prod_n1"},
+		owner:   "n1", dir: &dataDir{path: m.dir}, logger: slog.New(slog.DiscardHandler),
+	}
+	o := new(openedParts)
+	if address != "" {
+		b.dir.store = config.StoreConfig{Driver: config.Postgres, Addresses: []string{address}, PasswordFile: passwordFile}
+		opt := sealed.Options{Owner: b.owner, EncryptionKey: dsv.SecretOf(make([]byte, 32)), CleanMark: b.dir.cleanMarkFile()}
+		o.database = crypt.Must(sealed.Open(ctx, crypt.Must(m.connect(ctx, b.client)), opt))
+		defer o.database.Close()
+		err := store.Transact(ctx, o.database, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+			return tx.Put([]byte("shard"), []byte("v"))
+		})
+		if err := errors.Join(err, o.database.SetFiles(ctx, fileCopies{sharesName: []byte("shares")})); err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	b.noteServers(o)
+	return func() error { return b.dropOldServers(ctx, o.servers) }
+}
+
+// filled returns the servers that have any row besides the head.
+func (m *movingNode) filled() (addresses []string) {
+	for _, address := range slices.Sorted(maps.Keys(m.servers)) {
+		db := crypt.Must(m.connect(m.t.Context(), driver.Config{Addresses: []string{address}}))
+		snapshot := crypt.Must(db.Snapshot(m.t.Context()))
+		if crypt.Must(snapshot.Count(m.t.Context(), []byte("a"), []byte("z"))) > 1 {
+			addresses = append(addresses, address)
+		}
+		snapshot.Close()
+		_ = db.Close()
+	}
+	return addresses
+}
+
+func TestAMoveDeletesTheRowsOnTheOldServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		move   func(m *movingNode) (repaired func() error)
+		filled string
+		alarm  string
+	}{
+		"a restart":         {move: func(m *movingNode) func() error { return m.open("old", "old.password") }, filled: "old"},
+		"to Badger":         {move: func(m *movingNode) func() error { return m.open("", "") }},
+		"to another server": {move: func(m *movingNode) func() error { return m.open("new", "new.password") }, filled: "new"},
+		"with a restart halfway": {filled: "new", move: func(m *movingNode) func() error {
+			m.open("new", "new.password")
+			return m.open("new", "new.password")
+		}},
+		"cancelled": {filled: "old", move: func(m *movingNode) func() error {
+			m.open("new", "new.password")
+			return m.open("old", "old.password")
+		}},
+		"to a replica": {filled: "new old", move: func(m *movingNode) func() error {
+			if err := os.CopyFS(m.servers["new"], os.DirFS(m.servers["old"])); err != nil {
+				m.t.Fatal(err)
+			}
+			return m.open("new", "new.password")
+		}},
+		"the old address leads to the new server": {filled: "new old", move: func(m *movingNode) func() error {
+			m.servers["old"] = m.servers["new"]
+			return m.open("new", "new.password")
+		}},
+		"the password is overwritten": {filled: "new old", alarm: "password file", move: func(m *movingNode) func() error {
+			return m.open("new", "old.password")
+		}},
+		"the old server is down": {alarm: "dsv_prod_n1 on postgres at old", move: func(m *movingNode) func() error {
+			delete(m.servers, "old")
+			_ = m.open("", "")() // The alarm must come back after a restart.
+			return m.open("", "")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := &movingNode{t, t.TempDir(), map[string]string{"old": t.TempDir(), "new": t.TempDir()}}
+			m.open("old", "old.password")
+			err := c.move(m)()
+			if (err != nil) != (c.alarm != "") || !strings.Contains(fmt.Sprint(err), c.alarm) {
+				t.Errorf("got %v, want the alarm %q", err, c.alarm)
+			}
+			if got := strings.Join(m.filled(), " "); got != c.filled {
+				t.Errorf("there are rows on %q, want %q", got, c.filled)
 			}
 		})
 	}

@@ -19,6 +19,7 @@ const (
 	storeName     = "store"              // of the driver badger
 	sqliteName    = "sqlite"             // of the driver sqlite
 	cleanMarkName = "store.note"         // marks a clean stop on a database
+	serversName   = "databases.yaml"     // the database servers that have rows of this node
 	checkName     = config.RootCheckFile // identifies the root key, and reveals nothing of it
 	sharesName    = "people.shares"      // the custodians' encrypted shares of the root key
 	keepersName   = config.KeepersFile   // the keepers of the last `dsvctl keepers reshare`
@@ -43,6 +44,7 @@ type dataDir struct {
 func (d *dataDir) storeDir() string      { return filepath.Join(d.path, storeName) }
 func (d *dataDir) sqliteDir() string     { return filepath.Join(d.path, sqliteName) }
 func (d *dataDir) cleanMarkFile() string { return filepath.Join(d.path, cleanMarkName) }
+func (d *dataDir) serversFile() string   { return filepath.Join(d.path, serversName) }
 func (d *dataDir) checkFile() string     { return filepath.Join(d.path, checkName) }
 func (d *dataDir) sharesFile() string    { return filepath.Join(d.path, sharesName) }
 func (d *dataDir) keepersFile() string   { return filepath.Join(d.path, keepersName) }

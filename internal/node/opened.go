@@ -25,6 +25,7 @@ type openedParts struct {
 
 	database   *sealed.Store // the same as store if that is in an external database; nil with Badger
 	savedFiles fileCopies    // the database's copies of copiedFiles
+	servers    serverStores  // the databases that have rows of this node
 
 	store      store.Backend
 	log        *commitlog.Log

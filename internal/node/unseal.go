@@ -89,6 +89,7 @@ func (n *Node) openParts(ctx context.Context, root *keeper.Root) (_ *openedParts
 	if err := n.backend.open(ctx, root, o); err != nil {
 		return nil, generation, n.dir.withAdvice(fmt.Errorf("open the store in %s: %w", n.backend, err))
 	}
+	n.backend.noteServers(o)
 	if o.database != nil {
 		n.wg.Go(func() { n.watchDatabase(ctx, o) })
 	}
@@ -360,7 +361,7 @@ func (n *Node) beginServing(ctx context.Context, o *openedParts) error {
 	n.startAuditChecks(ctx)
 	n.wg.Go(func() {
 		if err := errors.Join(n.backend.dropOldStores(ctx, o), n.key.dropRetired(ctx, o)); err != nil {
-			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store of the old root key or driver is still there (%w): delete it, "+
+			n.alarms.Raise(health.RetiredStoreRemains.Newf("an earlier store of this node is still there (%w). Delete it and any note of it, "+
 				"and restart this node to clear this alarm", err))
 		}
 	})

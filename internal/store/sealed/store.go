@@ -59,6 +59,7 @@ type Store struct {
 	unreachable atomic.Pointer[error]     // why the last poll failed
 	gone        atomic.Bool
 	intact      atomic.Bool
+	beganEmpty  bool
 
 	retryCtx  context.Context // once it is done, nothing is retried
 	ctx       context.Context // ends with store.ErrClosed, or with the cause of a failure
@@ -129,9 +130,13 @@ func (s *Store) claim(ctx context.Context) error {
 		return err
 	}
 	s.head.Store(own)
+	s.beganEmpty = empty
 	s.intact.Store(empty || s.cleanMarkMatches(found))
 	return RemoveCleanMark(s.opt.CleanMark)
 }
+
+// BeganEmpty reports whether the store had no rows when it was opened.
+func (s *Store) BeganEmpty() bool { return s.beganEmpty }
 
 // Intact implements store.Backend.
 func (s *Store) Intact() bool { return s.intact.Load() }

@@ -36,6 +36,9 @@ func (d *drill) stores() {
 		d.Step(fmt.Sprintf("under load, n%d moves back to Badger", i+1),
 			d.underLoad(d.moveStore(i, config.Badger), d.hasMoved(i, config.Badger)))
 	}
+	for i, driver := range mix[:3] {
+		d.Step(fmt.Sprintf("n%d has deleted its rows on %s", i+1, driver), d.hasLeft(i, driver))
+	}
 	d.Step("the servers are off, and all nodes are healthy", func(ctx context.Context) error {
 		for _, server := range d.servers {
 			server.Kill()
@@ -134,6 +137,29 @@ func (d *drill) hasMoved(i int, driver string) action {
 		// A node in memory leaves its earlier store to the operator.
 		old := filepath.Join(d.c.DataDir(i), "store")
 		return os.Rename(old, old+".old")
+	}
+}
+
+// hasLeft waits until the namespace of a node on a server has nothing but its head.
+func (d *drill) hasLeft(i int, driver string) action {
+	return func(ctx context.Context) error {
+		db, err := d.servers[driver].Connect(ctx, fmt.Sprintf("dsv_%s_%s", d.c.Topology().Cluster.Name, d.c.NodeID(i)))
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return cluster.Retry(ctx, time.Minute, func() error {
+			snapshot, err := db.Snapshot(ctx)
+			if err != nil {
+				return err
+			}
+			defer snapshot.Close()
+			rows, err := snapshot.Count(ctx, []byte("a"), []byte("z"))
+			if err == nil && rows != 1 {
+				return fmt.Errorf("it has %d rows", rows)
+			}
+			return err
+		})
 	}
 }
 
