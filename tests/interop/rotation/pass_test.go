@@ -165,6 +165,22 @@ func TestRacingWorkersRotateOnce(t *testing.T) {
 	w.wantVersion(2)
 }
 
+// After a purge, as after a restore, another value can have the number that a worker has read.
+func TestALateWorkerIsNotMisledByAReusedNumber(t *testing.T) {
+	w := workerOn(newSite(t))
+	w.useRandom()
+	w.pass(forced, rotate.Rotated, "")
+	w.api = w.through(func(out http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.Method == http.MethodPut {
+			w.ok(w.owner.Purge(w.ctx, w.secret, nil))
+			w.put(w.secret, "another value")
+		}
+		node.ServeHTTP(out, r)
+	})
+	w.pass(forced, rotate.Failed, "changed or replaced it meanwhile")
+	w.wantVersion(1)
+}
+
 func TestTheScheduleAndTheDueDate(t *testing.T) {
 	w := newWorker(newSite(t))
 	published := w.head().ValidFrom.Time
