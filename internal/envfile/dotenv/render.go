@@ -267,6 +267,15 @@ func IncompatibleInServices(text []byte) []dsv.Fault { return incompatible(text,
 
 var variableName = regexp.MustCompile(`\w+`)
 
+// bareBytes are those of keys, tokens and Base64, to which no reader gives a meaning.
+const bareBytes = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-+/=."
+
+// isBareLine reports whether a statement is only NAME=VALUE with such bytes. Then no reader needs to be tried.
+func isBareLine(st statement, text []byte) bool {
+	value, isAssignment := bytes.CutPrefix(st.all.of(text), []byte(st.name+"="))
+	return isAssignment && shellName(st.name) && bytes.Equal(bytes.TrimLeft(value, bareBytes), []byte("\n"))
+}
+
 func incompatible(text []byte, readers ...*dialect) []dsv.Fault {
 	dollars := map[string]bool{} // names whose value has a $
 	f := &File{text: text}
@@ -283,6 +292,10 @@ func incompatible(text []byte, readers ...*dialect) []dsv.Fault {
 			return slices.ContainsFunc(variableName.FindAll(a.of(want.value), -1), func(name []byte) bool { return dollars[string(name)] })
 		})
 		dollars[it.name] = again || !want.expands() && bytes.ContainsRune(want.value, '$')
+		if isBareLine(st, text) {
+			clear(want.value)
+			continue
+		}
 		for _, d := range readers {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {
 				continue // Next.js expands ${NAME} too, but takes x for ${NAME:-x} even if the file sets NAME.

@@ -140,6 +140,21 @@ func TestRenderRefuses(t *testing.T) {
 	}
 }
 
+func TestEveryReaderTakesABareLine(t *testing.T) {
+	for _, b := range strings.Split(bareBytes, "") {
+		for _, line := range []string{"A=", "A=" + b, "export=" + b + b + "x", "_a1=x" + b + "y" + b, "A=" + bareBytes} {
+			text := []byte(line + "\n")
+			statements, _ := smartGrammar.scan(text)
+			f, it := &File{text: text}, &item{statement: statements[0]}
+			for _, d := range []*dialect{node, npm, next, dotenvx, python, compose, sh, docker, systemd} {
+				if !isBareLine(statements[0], text) || !d.roundTrips(f, it, edit{it.outer, it.outer.of(text)}, it.filledIn(f, nil)) {
+					t.Errorf("%s does not take %q", d.name, line)
+				}
+			}
+		}
+	}
+}
+
 // TestIncompatible checks that smart reports which hand-written lines not every program reads alike.
 func TestIncompatible(t *testing.T) {
 	var got []string
