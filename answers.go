@@ -169,6 +169,10 @@ type Name struct {
 	Purged   bool   `json:"purged,omitempty"`    // it was purged or moved away, and only its name is left
 
 	LastChange LastChange `json:"last_change,omitzero"` // with ListOptions.LastChange, and in TreeChanges
+
+	// These come with ListOptions.History. History is nil for a secret without a version.
+	History  *History  `json:"history,omitempty"`
+	Metadata *Metadata `json:"metadata,omitempty"`
 }
 
 // Names is one page of a list, in byte order.
@@ -178,6 +182,7 @@ type Names struct {
 	Next      string        `json:"next,omitempty"` // ListOptions.After of the next page; "" = this is the last
 	Position  Position      `json:"-"`
 	Lag       time.Duration `json:"-"`
+	Level     uint32        `json:"-"` // with ListOptions.History: as in Metadata
 
 	// Moves comes with ListOptions.SyncMarks. It has the new names that the caller may see.
 	Moves []Move `json:"moves,omitempty"`

@@ -57,7 +57,7 @@ type Op struct {
 
 	// MovedTo is NAMESPACE:KEY of an imported copy of the secret that a purge removes. A restore from backups that were
 	// made on both sides of the purge then keeps the secret. It needs IfUnchangedSince and the right history on the
-	// copy, and is not allowed in a batch.
+	// copy, and a batch with it may have only such purges, whose copies are all in one other namespace.
 	MovedTo string `json:"moved_to,omitempty"`
 
 	// IfUnchangedSince is the Position of a read, as text. A write with it is refused if anything of the secret has
@@ -151,6 +151,7 @@ type ListOptions struct {
 	SyncMarks bool      // secrets come with Changed and SyncMark; with Deleted, purged ones and namespaces with only limits count too
 
 	LastChange bool // secrets on which the caller has the right history come with LastChange
+	History    bool // such secrets come with History and Metadata; a page ends early if those are large
 }
 
 // Page sizes of a list.
@@ -427,6 +428,7 @@ const (
 	MaxImportedIntervals = 1000 // intervals and skipped versions of one request, in all
 	MaxSyncMark          = 64   // bytes of Op.SyncMark
 	MaxSyncOps           = 64   // operations of a batch in which one has a SyncMark
+	MaxMoveOps           = 64   // operations of a batch in which one has MovedTo
 )
 
 // ImportedVersion is a version that was written elsewhere. Versions are imported in order, from 1 on. A time that is

@@ -6,16 +6,16 @@ import "strings"
 type TreeOptions struct {
 	Below string // only this namespace and those below it; "" = all that the caller may list
 
-	// ListOptions apply to each namespace, except that After and Limit are about the whole list. SyncMarks and
-	// LastChange are only for the list of one namespace.
+	// ListOptions apply to each namespace, except that After and Limit are about the whole list. SyncMarks,
+	// LastChange and History are only for the list of one namespace.
 	ListOptions
 }
 
 // Start returns where a page begins: after a secret, or after a whole namespace if the key is zero. It refuses options
 // that a tree does not have.
 func (o TreeOptions) Start() (Path, error) {
-	if o.SyncMarks || o.LastChange {
-		return Path{}, Invalid("options", "has SyncMarks or LastChange, which are only for one namespace")
+	if o.SyncMarks || o.LastChange || o.History {
+		return Path{}, Invalid("options", "has SyncMarks, LastChange or History, which are only for one namespace")
 	}
 	if o.After == "" {
 		return Path{}, nil

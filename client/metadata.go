@@ -14,9 +14,14 @@ import (
 func (c *Client) Metadata(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (m dsv.Metadata, err error) {
 	a, err := c.fetch(ctx, newSecretRead("metadata", http.MethodGet, p, "/metadata", o), &m)
 	m.Position = a.position
-	level, _ := strconv.ParseUint(a.header.Get("DSV-Level"), 10, 32) // Without the header, the level is 0.
-	m.Level = uint32(level)
+	m.Level = levelIn(a.header)
 	return m, err
+}
+
+// levelIn returns the format level that a response names, or 0.
+func levelIn(header http.Header) uint32 {
+	level, _ := strconv.ParseUint(header.Get("DSV-Level"), 10, 32)
+	return uint32(level)
 }
 
 // SetMetadata changes the labels, limits and due date of a secret. It creates no version. The secret needs to have a

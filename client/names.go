@@ -13,7 +13,7 @@ import (
 // List returns one page of the names of the secrets in a namespace.
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
 	a, err := c.fetch(ctx, newListCall(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
-	n.Position, n.Lag = a.position, a.lag
+	n.Position, n.Lag, n.Level = a.position, a.lag, levelIn(a.header)
 	if o != nil {
 		n.Names = withLabels(n.Names, o.Labels)
 	}
@@ -44,6 +44,7 @@ func newListCall(name, url, prefix string, o *dsv.ListOptions) *call {
 	q.flag("deleted", o.Deleted)
 	q.flag("sync_marks", o.SyncMarks)
 	q.flag("last_change", o.LastChange)
+	q.flag("history", o.History)
 	q.param("expires_by", dsv.Time{Time: o.ExpiresBy}.String())
 	for name, value := range o.Labels.All() {
 		q.param("label", name+"="+value)

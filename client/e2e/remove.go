@@ -20,9 +20,12 @@ import (
 // remove is run for a transaction that purges or destroys. Only such a one has to do with moves and rotation records.
 func (t *transaction) remove(ctx context.Context) (_ dsv.BatchResult, err error) {
 	s, ns, ops := t.s, t.NS, t.requestedOps
-	if options := t.Ops[0].Options; options.GetMovedTo() != nil { // A batch has no moves.
-		move := e2e.Move{From: e2e.NameOf(t.Path(0)), Options: options}
-		if options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(e2e.PathCopy, move)); err != nil {
+	for i, op := range t.Ops {
+		if op.Options.GetMovedTo() == nil {
+			continue
+		}
+		move := e2e.Move{From: e2e.NameOf(t.Path(i)), Options: op.Options}
+		if op.Options.MovedTo, err = agreed[*metapb.Copy](ctx, s, dsv.Namespace{}, post(e2e.PathCopy, move)); err != nil {
 			return dsv.BatchResult{}, err
 		}
 	}

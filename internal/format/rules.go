@@ -67,4 +67,5 @@ const (
 	SharedRows   Rule = 9 // Transactions that a holder stages together share a row of its store.
 	History      Rule = 9 // Each setting and CONFIG that takes effect leaves a row in the history of access.
 	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
+	BatchedMoves Rule = 9 // A transaction may have several purges that record moves.
 )

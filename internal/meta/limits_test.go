@@ -269,6 +269,15 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 	largest("purge those copies", batch(dsv.MaxSyncOps, metapb.OpKind_PURGE, knowsBoth, synced))
 
 	keyLength = dsv.MaxName
+	space = strings.ReplaceAll(space, "v", "x")
+	for n := range 5 {
+		w.do(commit(w.begin(batch(dsv.MaxMoveOps, put, imported(n+1, 5)), long)))
+	}
+	largest("move", batch(dsv.MaxMoveOps, metapb.OpKind_PURGE, func(op *metapb.Op) {
+		to := &metapb.Copy{Namespace: strings.ReplaceAll(space, "x", "y"), Key: op.GetKey(), PurgedTo: 1 << 62, Offset: w.off}
+		op.KnownVersion, op.Options = new(uint64(5)), &metapb.OpOptions{IfUnchangedSince: new(w.off), MovedTo: to}
+	}))
+	space = strings.ReplaceAll(space, "x", "v")
 	importAll()
 	labels := new(metapb.MetadataChange)
 	for i := range dsv.MaxLabels {

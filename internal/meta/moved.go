@@ -1,7 +1,10 @@
 package meta
 
 import (
+	"slices"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -43,16 +46,27 @@ func moveIn(path dsv.Path, n uint64, v *metapb.VersionRow) (Move, bool) {
 	return Move{From: path, To: to, Last: n, At: max(row.GetAtUs(), v.GetDestructionOfAll().GetAtUs()), row: row}, err == nil
 }
 
-// validMove reports whether an operation's moved_to, if any, is valid. A move must be the only operation, because a
-// full batch has no room for a second name in each row. It must have if_unchanged_since, which makes it void below
-// format.IfUnchanged.
-func (p *Prepare) validMove(op *metapb.Op) bool {
+// validMove reports whether an operation's moved_to, if any, is valid. A move must have if_unchanged_since, which makes
+// it void below format.IfUnchanged.
+func validMove(op *metapb.Op) bool {
 	to := op.GetOptions().GetMovedTo()
 	if to == nil {
 		return true
 	}
 	_, err := dsv.ParsePath(to.GetNamespace(), to.GetKey())
-	return err == nil && op.GetKind() == metapb.OpKind_PURGE && hasIfUnchanged(op) && len(p.Msg.GetOps()) == 1
+	return err == nil && op.GetKind() == metapb.OpKind_PURGE && hasIfUnchanged(op)
+}
+
+// movesFit reports whether the moves of a transaction, if it has any, may share it. A full batch has no room for a second
+// name in each row. All go to one other namespace, so that none purges the copy of another.
+func (p *Prepare) movesFit(level format.Level) bool {
+	ops := p.Msg.GetOps()
+	targetOf := func(op *metapb.Op) string { return op.GetOptions().GetMovedTo().GetNamespace() }
+	to := targetOf(ops[0])
+	if slices.ContainsFunc(ops, func(op *metapb.Op) bool { return targetOf(op) != to }) {
+		return false
+	}
+	return to == "" || len(ops) == 1 || level.Has(format.BatchedMoves) && len(ops) <= dsv.MaxMoveOps && to != p.NS.String()
 }
 
 // noteMove notes in the rows of a secret and of its last version where a purge has moved it, if anywhere.

@@ -63,6 +63,8 @@ func (p *Prepare) Void(c Config) string {
 	switch {
 	case p.void != "":
 		return p.void
+	case !p.movesFit(c.Level):
+		return VoidMalformed
 	case PartitionOf(p.NS, c.Partitions) != p.Tx.Partition:
 		return VoidPartition
 	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && !c.Level.Has(format.Checks):
@@ -132,7 +134,7 @@ func (p *Prepare) readOps() (void string) {
 	named, labeled, seen := uint64(0), 0, map[dsv.Key]bool{}
 	p.Keys = make([]dsv.Key, len(ops))
 	for i, op := range ops {
-		if !p.readKey(i) || !validShape(op) || !validOptions(op) || !p.validMove(op) {
+		if !p.readKey(i) || !validShape(op) || !validOptions(op) || !validMove(op) {
 			return VoidMalformed
 		}
 		if !validDigests(op) {

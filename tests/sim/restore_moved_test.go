@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/node/gateway"
 	"github.com/dsvault/dsv/internal/operator/backup/extract"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/tests/kit/long"
@@ -42,11 +44,24 @@ func (s *trimStory) imports(key string, values ...string) {
 
 // move writes what dsvctl secret move does.
 func (s *trimStory) move(from, to string, values ...string) {
+	s.do(from, s.copyForMove(from, to, values...))
+}
+
+// moveTogether moves keys of one namespace elsewhere, and purges them in one transaction.
+func (s *trimStory) moveTogether(keys []string, values ...string) {
+	purges := lists.Map(keys, func(key string) dsv.Op { return s.copyForMove(key, elsewhere(key), values...) })
+	c, session, _ := s.session(0)
+	_, err := c.Secrets.Batch(context.Background(), session, simPath(keys[0]).NS, purges, gateway.Meta{})
+	s.must(err)
+}
+
+// copyForMove imports the copy, and returns the purge that ends the move.
+func (s *trimStory) copyForMove(from, to string, values ...string) dsv.Op {
 	c, session, _ := s.session(0)
 	history, err := c.Secrets.History(context.Background(), session, simPath(from), dsv.ReadOptions{})
 	s.must(err)
 	s.imports(to, values...)
-	s.do(from, dsv.Op{Kind: dsv.OpPurge, IfUnchangedSince: history.Position.String(), MovedTo: simPath(to).String()})
+	return dsv.Op{Kind: dsv.OpPurge, Key: simPath(from).Key, IfUnchangedSince: history.Position.String(), MovedTo: simPath(to).String()}
 }
 
 func (s *trimStory) wantNoValue(keys ...string) {
@@ -62,7 +77,7 @@ func (s *trimStory) wantNoValue(keys ...string) {
 
 func TestRestoreAcrossMoves(t *testing.T) {
 	withTrimStoryIn(t, 2, func(s *trimStory) {
-		for _, key := range strings.Fields("unmarked early near across during back reused purged named all twice trimmed") {
+		for _, key := range strings.Fields("unmarked early near across during back reused purged named all twice trimmed batch1 batch2 batch3") {
 			s.puts(key, "a", "b")
 		}
 		s.move("early", elsewhere("early"), "a", "b")
@@ -76,6 +91,7 @@ func TestRestoreAcrossMoves(t *testing.T) {
 		for _, key := range strings.Fields("across back reused purged named all twice") {
 			s.move(key, elsewhere(key), "a", "b")
 		}
+		s.moveTogether([]string{"batch1", "batch2", "batch3"}, "a", "b")
 		s.move(elsewhere("back"), "back", "a", "b")
 		s.puts("reused", "of a later secret")
 		s.do("reused", dsv.Op{Kind: dsv.OpPurge})
@@ -89,6 +105,7 @@ func TestRestoreAcrossMoves(t *testing.T) {
 		s.backUpNextWhile(func() { s.move("during", elsewhere("during"), "a", "b") })
 
 		s.do(elsewhere("purged"), dsv.Op{Kind: dsv.OpPurge})
+		s.do(elsewhere("batch2"), dsv.Op{Kind: dsv.OpPurge})
 		s.do(elsewhere("named"), dsv.Op{Kind: dsv.OpDestroy, Versions: []uint64{1}})
 		s.do(elsewhere("all"), dsv.Op{Kind: dsv.OpDestroy, All: true})
 		s.move(elsewhere("twice"), "twice2", "a", "b")
@@ -104,14 +121,14 @@ func TestRestoreAcrossMoves(t *testing.T) {
 		}
 
 		said := s.restoreAll()
-		for _, key := range strings.Fields("near across during back reused trimmed") {
+		for _, key := range strings.Fields("near across during back reused trimmed batch1 batch3") {
 			s.wantValues(key, "a", "b")
 			s.wantSaid(said, "restored under its old name: "+simPath(key).String())
 		}
 		s.wantValues(elsewhere("early"), "a", "b")
 		s.wantValues("named", "", "b")
 		// Without moved_to, a copy and a purge leave a secret under neither name.
-		for _, key := range strings.Fields("unmarked purged all twice") {
+		for _, key := range strings.Fields("unmarked purged all twice batch2") {
 			s.wantValues(key, "", "")
 			s.wantNoValue(elsewhere(key))
 		}

@@ -1586,7 +1586,7 @@ type OpOptions struct {
 	TtlS             uint32                 `protobuf:"varint,5,opt,name=ttl_s,json=ttlS,proto3" json:"ttl_s,omitempty"`
 	Metadata         *MetadataChange        `protobuf:"bytes,6,opt,name=metadata,proto3" json:"metadata,omitempty"`
 	Imported         *Imported              `protobuf:"bytes,7,opt,name=imported,proto3" json:"imported,omitempty"`
-	MovedTo          *Copy                  `protobuf:"bytes,14,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"`                                     // from level 6 on: of a PURGE that stands alone and has if_unchanged_since
+	MovedTo          *Copy                  `protobuf:"bytes,14,opt,name=moved_to,json=movedTo,proto3" json:"moved_to,omitempty"`                                     // from level 6 on: of a PURGE that has if_unchanged_since; below level 9, it stands alone
 	DueUs            *int64                 `protobuf:"varint,8,opt,name=due_us,json=dueUs,proto3,oneof" json:"due_us,omitempty"`                                     // from level 6 on; with SET_METADATA, 0 removes the due date
 	IfPlain          *bool                  `protobuf:"varint,9,opt,name=if_plain,json=ifPlain,proto3,oneof" json:"if_plain,omitempty"`                               // from level 6 on: whether there must be a last version, live or not, that lacks the mark json
 	IfUnchangedSince *int64                 `protobuf:"varint,12,opt,name=if_unchanged_since,json=ifUnchangedSince,proto3,oneof" json:"if_unchanged_since,omitempty"` // an offset in this log after which the secret has not changed. At level 6 only of DELETE, PURGE and with sync_mark

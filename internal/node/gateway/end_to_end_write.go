@@ -119,7 +119,11 @@ func (h EndToEndSession) Copy(ctx context.Context, q e2e.Move) (*metapb.Copy, er
 		return nil, err
 	}
 	h.session.Recorder.OmitSuccess()
-	return h.server.secrets.findCopy(ctx, h.session, from, q.Options)
+	copies, err := h.server.secrets.findCopies(ctx, h.session, move{from, q.Options})
+	if err != nil {
+		return nil, err
+	}
+	return copies[0], nil
 }
 
 // Prepare durably stores this holder's part of a write, after making both a gateway's checks and a holder's. maxValue
@@ -166,6 +170,7 @@ func (h EndToEndSession) readPrepare(ctx context.Context, b []byte) (*meta.Prepa
 // checkOps makes those checks of a gateway that neither a holder nor the log repeats.
 func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue int) error {
 	size := 0
+	var moves []move
 	for i, op := range p.Msg.GetOps() {
 		size += int(op.GetPaddedSize())
 		switch {
@@ -175,16 +180,16 @@ func (h EndToEndSession) checkOps(ctx context.Context, p *meta.Prepare, maxValue
 			return request.ValueTooLarge(maxValue)
 		case size > maxBatchPaddedBytes:
 			return request.BatchTooLarge("hold more than 4 MiB of values")
-		case op.GetOptions().GetMovedTo() == nil:
-			continue
-		case len(p.Keys) > 1:
-			return dsv.Invalid("moved_to", "is not for a batch")
+		case op.GetOptions().GetMovedTo() != nil:
+			moves = append(moves, move{p.Path(i), op.GetOptions()})
 		}
-		to, err := h.server.secrets.findCopy(ctx, h.session, p.Path(i), op.GetOptions())
+	}
+	if len(moves) > 0 {
+		copies, err := h.server.secrets.findCopies(ctx, h.session, moves...)
 		if err != nil {
 			return err
 		}
-		if !proto.Equal(to, op.GetOptions().GetMovedTo()) {
+		if !slices.EqualFunc(copies, moves, func(to *metapb.Copy, m move) bool { return proto.Equal(to, m.options.GetMovedTo()) }) {
 			return dsv.Invalid("moved_to", "names a copy that has changed meanwhile")
 		}
 	}

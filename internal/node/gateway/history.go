@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
@@ -31,27 +30,69 @@ func (sec *Secrets) History(ctx context.Context, s *Session, path dsv.Path, o ds
 	if err != nil {
 		return dsv.History{}, request.WithOp(err, "history", path.String())
 	}
-	out := dsv.History{
-		Namespace: path.NS.String(),
-		Key:       path.Key.String(),
-		Versions:  make([]dsv.Version, len(versions)),
-		Authors:   map[string]string{},
-		Position:  pos,
-	}
-	now := time.Now().UnixMicro()
+	out, err := replica.Read(sec.db, func(tx store.Txn) (dsv.History, error) {
+		return newHistoryScan(sec, s, tx, path.NS).historyOf(path, versions)
+	})
+	out.Position = pos
+	return out, request.WithOp(err, "history", path.String())
+}
+
+// historyOf describes all versions of a secret, with the names of their authors.
+func (h *historyScan) historyOf(path dsv.Path, versions []meta.Version) (out dsv.History, err error) {
+	out = dsv.History{Namespace: path.NS.String(), Key: path.Key.String(), Versions: h.describe(versions), Authors: map[string]string{}}
 	for i, v := range versions {
-		out.Versions[i] = describeVersion(v.At(now))
-		out.Versions[i].Stolen = sec.isExposed(v.CompromisedShards)
-		out.Versions[i].Exposure = exposureOf(v, sec.member.Quorum.K)
-		out.Versions[i].WasStolen = sec.isExposed(v.CompromisedBeforeDestroy)
+		out.Versions[i].Exposure = exposureOf(v, h.secrets.member.Quorum.K)
+		out.Versions[i].WasStolen = h.secrets.isExposed(v.CompromisedBeforeDestroy)
 		collectAuthors(out.Authors, out.Versions[i])
 	}
-	purged, err := replica.Read(sec.db, func(tx store.Txn) (int, error) { return meta.CompromisedBeforePurge(tx, pos.Partition, path) })
-	if err != nil {
-		return dsv.History{}, request.WithOp(err, "history", path.String())
+	for author := range out.Authors {
+		if out.Authors[author], err = h.cachedAuthorName(author); err != nil {
+			return out, err
+		}
 	}
-	out.PurgedStolen = sec.isExposed(purged)
-	return out, sec.resolveAuthorNames(sec.partitions.PartitionOf(path.NS), out.Authors)
+	purged, err := meta.CompromisedBeforePurge(h.tx, h.partition, path)
+	out.PurgedStolen = h.secrets.isExposed(purged)
+	return out, err
+}
+
+// maxListedHistories is the size in bytes after which a page with histories ends.
+const maxListedHistories = 4 << 20
+
+// addHistories gives the names of a list their histories and metadata, where the caller has the verb history. It returns
+// how many of the names fit one page.
+func (h *historyScan) addHistories(out []dsv.Name, listed []meta.Listed) (fit int, _ error) {
+	size := 0
+	charge := func(v meta.Version) error {
+		size += sizeOfVersion(v)
+		return h.session.Charge(sizeOfVersion(v))
+	}
+	for i, name := range listed {
+		path := dsv.Path{NS: h.ns, Key: name.Key}
+		if size > maxListedHistories {
+			return i, nil
+		}
+		if name.Purged || !h.session.Can(OnSecret(auth.History, path)) {
+			continue
+		}
+		row, _, err := meta.LookupSecret(h.tx, h.partition, path)
+		if err != nil {
+			return 0, err
+		}
+		metadata, err := h.secrets.metadataOf(h.tx, path, row)
+		if err != nil {
+			return 0, err
+		}
+		out[i].Metadata = &metadata
+		versions, err := meta.History(h.tx, h.partition, path, charge)
+		if err == nil && len(versions) > 0 {
+			out[i].History = new(dsv.History)
+			*out[i].History, err = h.historyOf(path, versions)
+		}
+		if err != nil {
+			return 0, err
+		}
+	}
+	return len(listed), nil
 }
 
 // exposureOf rates a version by how many of its shards are compromised.
@@ -138,6 +179,8 @@ const (
 	intervalBytes = 256
 )
 
+func sizeOfVersion(v meta.Version) int { return versionBytes + intervalBytes*len(v.Intervals) }
+
 // chargeVersions returns a function that charges the caller for the memory of each version of a history.
 func chargeVersions(s *Session) func(meta.Version) error {
 	charged := uint64(0) // A read may run its lookup several times, and each version is charged once.
@@ -146,7 +189,7 @@ func chargeVersions(s *Session) func(meta.Version) error {
 			return nil
 		}
 		charged = v.Number
-		return s.Charge(versionBytes + intervalBytes*len(v.Intervals))
+		return s.Charge(sizeOfVersion(v))
 	}
 }
 

@@ -241,7 +241,7 @@ func (h *historyScan) addNewestFirst(page *history.Page, secrets []namedRow) err
 func (h *historyScan) charge() func(meta.Version) error {
 	size := 0
 	return func(v meta.Version) error {
-		size += versionBytes + intervalBytes*len(v.Intervals)
+		size += sizeOfVersion(v)
 		more := size - h.charged
 		if more <= 0 {
 			return nil

@@ -36,6 +36,15 @@ func (sec *Secrets) List(ctx context.Context, s *Session, ns dsv.Namespace, o ds
 		out.Position, err = sec.readNamespace(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, s.listQuery(ns, o, selectors))
 			out.Names = append([]dsv.Name{}, lists.Map(names, sec.nameOf)...)
+			if o.History && err == nil {
+				fit, err := newHistoryScan(sec, s, tx, ns).addHistories(out.Names, names)
+				if err != nil {
+					return match{}, err
+				}
+				more = more || fit < len(names)
+				names, out.Names = names[:fit], out.Names[:fit]
+				out.Level = uint32(sec.partitions.ConfigOf(p).Level)
+			}
 			if o.SyncMarks && err == nil {
 				out.Moves, err = absenceExplainer{sec.db, sec.partitions, s}.movesFrom(tx, ns, names)
 				for i, n := range names {

@@ -15,12 +15,18 @@ import (
 
 // remove is transact for operations that purge or destroy. Only these have to do with moves and rotation records.
 func (sec *Secrets) remove(ctx context.Context, s *Session, req *txn.Request, ops []dsv.Op) (dsv.BatchResult, error) {
-	if options := req.Ops[0].Options; options.GetMovedTo() != nil { // A batch has no moves.
-		to, err := sec.findCopy(ctx, s, req.Path(0), options)
+	if ops[0].MovedTo != "" { // Then all of them are moves.
+		var moves []move
+		for i, op := range req.Ops {
+			moves = append(moves, move{req.Path(i), op.Options})
+		}
+		copies, err := sec.findCopies(ctx, s, moves...)
 		if err != nil {
 			return dsv.BatchResult{}, err
 		}
-		options.MovedTo = to
+		for i, to := range copies {
+			req.Ops[i].Options.MovedTo = to
+		}
 	}
 	audited := false
 	result, err := request.Remove(ctx, remover{sec, s, req.RequestID}, req.NS, ops, func() (dsv.BatchResult, error) {

@@ -1,8 +1,10 @@
 package request
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
@@ -59,10 +61,20 @@ func CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta, authorize Authorizer) er
 		}
 		seen[own] = true
 	}
-	if slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.MovedTo != "" }) {
-		return dsv.Invalid("moved_to", "is not allowed in a batch: purge each secret by itself")
+	return cmp.Or(checkMoves(ns, ops), checkTotals(ns, ops...))
+}
+
+// checkMoves refuses a batch with a move, unless it has only moves that the log takes together.
+func checkMoves(ns dsv.Namespace, ops []dsv.Op) error {
+	if len(ops) == 1 || !slices.ContainsFunc(ops, func(op dsv.Op) bool { return op.MovedTo != "" }) {
+		return nil
 	}
-	return checkTotals(ns, ops...)
+	to, _, _ := strings.Cut(ops[0].MovedTo, ":")
+	goesElsewhere := func(op dsv.Op) bool { return !strings.HasPrefix(op.MovedTo, to+":") }
+	if len(ops) > dsv.MaxMoveOps || to == ns.String() || slices.ContainsFunc(ops, goesElsewhere) {
+		return dsv.Invalid("moved_to", fmt.Sprintf("needs a batch of up to %d purges that all move to one other namespace", dsv.MaxMoveOps))
+	}
+	return nil
 }
 
 func checkOp(ns dsv.Namespace, op dsv.Op, authorize Authorizer) error {

@@ -46,7 +46,7 @@ func (tr *transcript) note(answer any, err error) {
 func TestAnswersAreThoseOfAGateway(t *testing.T) {
 	scripts := map[string]func(context.Context, *client.Client, *transcript){
 		"versions": versions, "batches": batches, "repeats": repeats, "metadata": metadata, "move": move, "watches": watches,
-		"conditions": conditions, "locks": locks,
+		"conditions": conditions, "locks": locks, "moves in a batch": movesInABatch,
 	}
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) {
@@ -162,6 +162,22 @@ func move(ctx context.Context, c *client.Client, tr *transcript) {
 	_, err := c.Head(ctx, from, nil)
 	tr.note([]any{dsv.AsError(err).Gone, dsv.AsError(err).MovedTo}, nil)
 	tr.note(c.Create(ctx, from, text("another"), nil))
+}
+
+func movesInABatch(ctx context.Context, c *client.Client, tr *transcript) {
+	target := must(dsv.ParseNamespace(tr.ns.String() + "/new"))
+	var purges []dsv.Op
+	for _, key := range []string{"A", "B"} {
+		must(c.Create(ctx, in(tr.ns, key), text(key), nil))
+		h := must(c.History(ctx, in(tr.ns, key), nil))
+		purges = append(purges, dsv.Op{Kind: dsv.OpPurge, Key: in(tr.ns, key).Key, IfUnchangedSince: h.Position.String(), MovedTo: in(target, key).String()})
+		tr.note(c.Batch(ctx, tr.ns, purges, nil))
+		must(c.ImportHistory(ctx, in(target, key), []dsv.Op{{Value: text(key), Import: &dsv.ImportedVersion{Version: 1, Intervals: h.Versions[0].Intervals}}}))
+	}
+	tr.note(must(c.List(ctx, target, &dsv.ListOptions{History: true})), nil)
+	tr.note(must(c.Batch(ctx, tr.ns, purges, nil)), nil)
+	_, err := c.Head(ctx, in(tr.ns, "B"), nil)
+	tr.note([]any{dsv.AsError(err).Gone, dsv.AsError(err).MovedTo}, nil)
 }
 
 func conditions(ctx context.Context, c *client.Client, tr *transcript) {

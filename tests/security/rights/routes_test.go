@@ -130,7 +130,7 @@ func checkHistories(c client, rules naive) {
 		in := secretsOf(ns)[0]
 		entries := read[dsv.NamespaceHistory](c, "GET /v1/ns/NS/history?limit=1000", in).Entries
 		steps := read[dsv.RollbackPlan](c, "GET /v1/ns/NS/rollback?at=1999-01-01T00:00:00Z", in).Steps
-		names := read[dsv.Names](c, "GET /v1/ns/NS/secrets?last_change=true", in).Names
+		names := read[dsv.Names](c, "GET /v1/ns/NS/secrets?last_change=true&history=true", in).Names
 		for _, p := range secretsOf(ns) {
 			key := p.Key.String()
 			var step dsv.RollbackStep
@@ -141,7 +141,8 @@ func checkHistories(c client, rules naive) {
 				return slices.ContainsFunc(e.Changes, func(c dsv.KeyChange) bool { return c.Key == key })
 			})
 			inList := slices.ContainsFunc(names, func(n dsv.Name) bool { return n.Key == key && n.LastChange.Author != "" })
-			if want := rules.allows(p, "list", "history"); inHistory != want || inList != want || (step.Current != 0) != want {
+			withVersions := slices.ContainsFunc(names, func(n dsv.Name) bool { return n.Key == key && (n.History != nil || n.Metadata != nil) })
+			if want := rules.allows(p, "list", "history"); inHistory != want || inList != want || withVersions != want || (step.Current != 0) != want {
 				c.t.Errorf("the past of %v: in the history %v, in the list %v, step %+v, want %v", p, inHistory, inList, step, want)
 			}
 			if step.Key != "" && !rules.allows(p, "list") || (step.Op != nil) != rules.allows(p, "list", "history", "delete") {

@@ -100,7 +100,7 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 		len(p.Caller) <= 128 && len(p.CallerName) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
 	seen, named, labeled, flagged := map[string]bool{}, 0, 0, 0
 	for _, op := range p.Ops {
-		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= renew && syncFits(p, op) && optionsFit(op) && m.mountFits(p, op) && moveFits(p, op)
+		ok = ok && !seen[op.Key] && op.Kind >= create && op.Kind <= renew && syncFits(p, op) && optionsFit(op) && m.mountFits(p, op) && m.moveFits(p, op)
 		if is(op, setLimits, setMount) {
 			ok = ok && op.Key == "" && len(p.Ops) == 1 && len(p.Checks) == 0
 		} else {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/format"
 	"github.com/dsvault/dsv/internal/meta"
@@ -18,6 +20,18 @@ func TestRandomLogsOfLevel4(t *testing.T) { testRandomOptions(t, format.Options.
 // What level 7 has brought is void in these logs.
 func TestRandomLogsOfLevel6(t *testing.T) { testRandomOptions(t, format.Sync.Since()) }
 
+// Below its level, the log takes each move only alone.
+func TestMovesShareATransaction(t *testing.T) {
+	for level, takesThem := range map[format.Level]bool{format.BatchedMoves.Since() - 1: false, format.BatchedMoves.Since(): true} {
+		a := newAuthorAt(1, level)
+		a.write(30)
+		a.moveTogether()
+		if seen := agree(t, a.log).Seen; (seen[fmt.Sprint(purge)] > 0) != takesThem || seen[meta.VoidMalformed] == 0 {
+			t.Errorf("level %d: %v", level, seen)
+		}
+	}
+}
+
 func TestRandomLogsOfTheNewestLevel(t *testing.T) { testRandomOptions(t, format.Newest) }
 
 func testRandomOptions(t *testing.T, level format.Level) {
@@ -28,6 +42,7 @@ func testRandomOptions(t *testing.T, level format.Level) {
 		a.write(long.Choose(300, 2000))
 		a.attachAndDetach()
 		a.changeLayers()
+		a.moveTogether()
 		for what, n := range agree(t, a.log).Seen {
 			seen[what] += n
 		}
@@ -47,6 +62,33 @@ func (a *author) attachAndDetach() {
 		change := &metapb.MetadataChange{Labels: []*metapb.Label{{Name: attachedUnder, Value: pick(a, "a", "")}}}
 		op := &metapb.Op{Key: "RECORD", Kind: setMetadata, Options: &metapb.OpOptions{Metadata: change}}
 		a.commit(&metapb.Prepare{Namespace: "a/b", RequestedAtUs: a.now, Caller: "alice", Ops: []*metapb.Op{op}})
+	}
+}
+
+// moveTogether ends several moves in one transaction, also where they do not fit it.
+func (a *author) moveTogether() {
+	for round := range 24 {
+		creates := &metapb.Prepare{Namespace: "a/b", RequestedAtUs: a.now, Caller: "alice"}
+		moves := proto.CloneOf(creates)
+		to := pick(a, "new", "new", "new", "a/b")
+		for i := range pick(a, 2, 2, 3, 64, 65) {
+			op := &metapb.Op{Key: fmt.Sprint("M", round, "_", i), Kind: create}
+			for range a.config.Q.N {
+				op.Digests = append(op.Digests, a.random())
+			}
+			creates.Ops = append(creates.Ops, op)
+		}
+		a.commit(creates)
+		for _, op := range creates.Ops {
+			o := &metapb.OpOptions{IfUnchangedSince: new(a.m.head.Offset), MovedTo: &metapb.Copy{Namespace: to, Key: op.Key, Offset: 7}}
+			moves.Ops = append(moves.Ops, &metapb.Op{Key: op.Key, Kind: purge, KnownVersion: new(uint64(1)), Options: o})
+		}
+		one := pick(a, moves.Ops...).Options
+		a.sometimes(3,
+			func() { one.MovedTo = nil },
+			func() { one.MovedTo.Namespace = "other" },
+			func() { *one.IfUnchangedSince-- })
+		a.commit(moves)
 	}
 }
 

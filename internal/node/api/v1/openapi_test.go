@@ -247,7 +247,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/ns/{ns}/secrets", "?limit=1", "", 200, nil},
 		{"DELETE", secretPattern, "", "", 204, nil},
 		{"DELETE", secretPattern, "", "", 404, nil},
-		{"GET", "/v1/ns/{ns}/secrets", "?deleted=true", "", 200, nil},
+		{"GET", "/v1/ns/{ns}/secrets", "?deleted=true&history=true", "", 200, nil},
 		{"GET", "/v1/ns/{ns}/secrets", "?last_change=yes", "", 400, nil},
 		{"GET", "/v1/ns/{ns}/history", "?limit=1", "", 200, nil},
 		{"GET", "/v1/ns/{ns}/history", "?before=soon", "", 400, nil},

@@ -184,6 +184,10 @@ func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o
 	if err != nil {
 		return o, err
 	}
+	o.History, err = c.boolParam("history")
+	if err != nil {
+		return o, err
+	}
 	o.LastChange, err = c.boolParam("last_change")
 	if err != nil {
 		return o, err

@@ -91,6 +91,9 @@ func (c call) list() error {
 		return err
 	}
 	names, err := c.Gateway.Secrets.List(c.Context(), c.Session, c.Path.NS, o, selectors...)
+	if o.History {
+		c.W.Header().Set("DSV-Level", strconv.FormatUint(uint64(names.Level), 10))
+	}
 	return c.replyWithPosition(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 

@@ -109,7 +109,7 @@ func (Protocol) Routes() []api.Route {
 		},
 		{
 			Method: get, Pattern: ns + "/secrets", Guard: api.Namespace, Verbs: auth.List,
-			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks", "last_change"),
+			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency", "label", "expires_by", "sync_marks", "last_change", "history"),
 		},
 		{
 			Method: get, Pattern: ns + "/history", Guard: api.Namespace, Verbs: auth.History,
