@@ -3,15 +3,16 @@ package resolve
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/match"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/envfile/dotenv"
 )
@@ -63,19 +64,21 @@ func (f *markFinder) find(ctx context.Context, read map[dsv.Path]uint64) error {
 		return err
 	}
 	me := auth.CallerWith(id.Rules)
-	var requests errgroup.Group
-	requests.SetLimit(8)
-	var listed []dsv.Namespace
+	requests := map[dsv.Path]uint64{} // A path without a key stands for a list.
 	for path, version := range read {
-		switch {
-		case me.AllowNamespace(auth.List, path.NS) != nil:
-			requests.Go(func() error { return f.get(ctx, path, version) })
-		case !slices.Contains(listed, path.NS):
-			listed = append(listed, path.NS)
-			requests.Go(func() error { return f.list(ctx, path.NS) })
+		if me.AllowNamespace(auth.List, path.NS) == nil {
+			path.Key = dsv.Key{}
 		}
+		requests[path] = version
 	}
-	return requests.Wait()
+	// A failure stops no other request, since each mark that is found counts.
+	errs, err := fanout.Map(ctx, fanout.Requests, slices.Collect(maps.Keys(requests)), func(ctx context.Context, path dsv.Path) (failure, _ error) {
+		if path.Key.IsZero() {
+			return f.list(ctx, path.NS), nil
+		}
+		return f.get(ctx, path, requests[path]), nil
+	})
+	return cmp.Or(err, cmp.Or(errs...))
 }
 
 func (f *markFinder) get(ctx context.Context, path dsv.Path, version uint64) error {
@@ -87,17 +90,12 @@ func (f *markFinder) get(ctx context.Context, path dsv.Path, version uint64) err
 
 func (f *markFinder) list(ctx context.Context, ns dsv.Namespace) error {
 	marked, _ := dsv.LabelsOf(map[string]string{match.NotSecretLabel: ""}) // The name is valid.
-	o := dsv.ListOptions{Labels: marked, Deleted: true, Limit: dsv.MaxList, Consistency: f.consistency}
-	for {
-		page, err := f.client.List(ctx, ns, &o)
-		for _, name := range page.Names {
-			f.add(ns.String()+":"+name.Key, name.Labels)
-		}
-		if err != nil || page.Next == "" {
-			return err
-		}
-		o.After = page.Next
+	o := dsv.ListOptions{Labels: marked, Deleted: true, Consistency: f.consistency}
+	listed, err := migrate.Cluster{Client: f.client, Namespace: ns.String()}.List(ctx, o)
+	for _, l := range listed {
+		f.add(l.Path.String(), l.Labels)
 	}
+	return err
 }
 
 func (f *markFinder) add(secret string, labels dsv.Labels) {
