@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/ctl/project"
@@ -48,6 +49,15 @@ func (a *App) Effect(ctx context.Context, c *client.Client, ns dsv.Namespace, ch
 // PossibleLayers returns the namespaces without those for which Effect and AnnounceChange would surely have nothing to say.
 func (a *App) PossibleLayers(ctx context.Context, c *client.Client, namespaces []dsv.Namespace) ([]dsv.Namespace, error) {
 	layers, err := preflight.PossibleLayers(ctx, c, namespaces)
+	if err == nil && len(layers) > fanout.Requests { // The caller would ask about one after the other.
+		layers, err = fanout.Map(ctx, fanout.Requests, layers, func(ctx context.Context, ns dsv.Namespace) (dsv.Namespace, error) {
+			effect, err := askEffect(ctx, c, ns, dsv.PlannedChange{Op: dsv.OpPut})
+			if dsv.CodeOf(err) == dsv.CodeDenied || err == nil && len(effect.Environments)+effect.Hidden == 0 {
+				return dsv.Namespace{}, nil
+			}
+			return ns, err
+		})
+	}
 	layers = slices.Concat(layers, a.givenLayers)
 	for _, e := range slices.Concat(a.Settings.Environments(), a.Settings.stacksHere()) {
 		layers = append(layers, namespacesOf(e.Namespaces)...)

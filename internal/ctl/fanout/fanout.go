@@ -2,15 +2,21 @@
 package fanout
 
 import (
+	"cmp"
 	"context"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/dsvault/dsv"
 )
 
 // These are the numbers of requests that may be under way.
 const (
 	Requests = 8
 	Batches  = 4 // A node bounds the memory that one caller's requests take.
+
+	smallWrites = 32 // A write mostly waits for disks and the log, and the nodes make one record of several.
 )
 
 // Each calls do for 0 to n-1, with up to limit calls at a time. It stops at the first error.
@@ -23,6 +29,29 @@ func Each(ctx context.Context, limit, n int, do func(ctx context.Context, i int)
 				return err
 			}
 			return do(ctx, i)
+		})
+	}
+	return group.Wait()
+}
+
+// Writes is Each for batches of writes, whose operations and bytes size returns. As many are under way as take the room
+// of Batches full ones.
+func Writes(ctx context.Context, n int, size func(i int) (ops, bytes int), do func(ctx context.Context, i int) error) error {
+	const full = dsv.MaxBatchBytes
+	group, ctx := errgroup.WithContext(ctx)
+	room := semaphore.NewWeighted(Batches * full)
+	for i := range n {
+		ops, bytes := size(i)
+		share := int64(min(max(ops*(full/dsv.MaxBatchOps), bytes, Batches*full/smallWrites), full))
+		if err := room.Acquire(ctx, share); err != nil {
+			return cmp.Or(group.Wait(), err)
+		}
+		group.Go(func() error {
+			err := do(ctx, i)
+			if err == nil { // No other batch takes the place of one that has failed.
+				room.Release(share)
+			}
+			return err
 		})
 	}
 	return group.Wait()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/valuepart"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 )
 
 // Remaining is a secret or a field that still has an exposed value. If it is not live, an undelete would make it live.
@@ -19,16 +20,26 @@ type Remaining struct {
 // Compare returns what still has a value that one of the reads or writes has exposed, in any namespace.
 func (r *Reader) Compare(ctx context.Context, reads []dsv.AuditUse) ([]Remaining, error) {
 	wanted, recoverable := r.exposedVersions(reads)
-	exposed, err := r.getNumbered(ctx, wanted)
-	if err != nil || len(exposed) == 0 {
-		return recoverable, err
+	if len(wanted) == 0 {
+		return recoverable, nil
 	}
-	live, err := r.ReadNamespace(ctx, "", true, false)
+	listed, err := r.list(ctx, "", true, false)
 	if err != nil {
 		return nil, err
 	}
-	// The exposed versions are among the candidates, since the token may read a secret that it may not list.
-	candidates := slices.DeleteFunc(slices.Concat(live, exposed), func(v Version) bool { return !v.Live })
+	exposed, err := r.getNumbered(ctx, wanted, listed)
+	if err != nil || len(exposed) == 0 {
+		return recoverable, err
+	}
+	isRead := byID(exposed)
+	others, err := r.read(ctx, slices.DeleteFunc(listed, func(l migrate.Listed) bool { return isRead[versionID{l.Path, l.Version}].Live }), false)
+	if err != nil {
+		return nil, err
+	}
+	candidates := slices.DeleteFunc(slices.Concat(others, exposed), func(v Version) bool { return !v.Live })
+	slices.SortStableFunc(candidates, func(a, b Version) int {
+		return cmp.Or(cmp.Compare(a.Path.NS.String(), b.Path.NS.String()), cmp.Compare(a.Path.Key.String(), b.Path.Key.String()))
+	})
 	return append(r.sharedParts(exposed, candidates), recoverable...), nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/base/lists"
+	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/meta"
 )
 
@@ -123,8 +124,9 @@ func (r *Reader) histories(
 	histories = map[dsv.Path][]dsv.Version{}
 	purged = map[dsv.Path]bool{}
 	all := lists.Map(secrets, func(path dsv.Path) Version { return Version{Path: path} })
+	listed := migrate.ListHistories(ctx, r.Client, secrets...)
 	_, err := r.collect(ctx, all, func(ctx context.Context, secret Version) ([]Version, error) {
-		history, err := r.Client.History(ctx, secret.Path, nil)
+		history, err := listed.Versions(ctx, secret.Path)
 		if dsv.KindOf(err) == dsv.KindNotFound {
 			return nil, nil
 		}
@@ -150,10 +152,10 @@ func (r *Reader) repeats(ctx context.Context, exposed, others []Version) ([]Rema
 	if len(others) == 0 {
 		return nil, nil
 	}
-	exposed, err := r.getNumbered(ctx, exposed)
+	exposed, err := r.getNumbered(ctx, exposed, nil)
 	if err != nil || len(exposed) == 0 {
 		return nil, err
 	}
-	others, err = r.getNumbered(ctx, others)
+	others, err = r.getNumbered(ctx, others, nil)
 	return r.sharedParts(exposed, others), err
 }

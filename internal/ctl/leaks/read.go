@@ -94,7 +94,10 @@ func (r *Reader) read(ctx context.Context, listed []migrate.Listed, old bool) ([
 			changed = append(changed, secret)
 		}
 	}
-	earlier, err := r.collect(ctx, changed, r.oldVersions)
+	histories := migrate.ListHistories(ctx, r.Client, lists.Map(changed, func(v Version) dsv.Path { return v.Path })...)
+	earlier, err := r.collect(ctx, changed, func(ctx context.Context, secret Version) ([]Version, error) {
+		return oldVersions(ctx, histories, secret)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -132,8 +135,8 @@ func (r *Reader) noteHidden(ctx context.Context, ns string, below bool) error {
 var errNoHistory = errors.New("its earlier versions need the history right: " +
 	"use a token that has it, or leave them out with --all-versions=false")
 
-func (r *Reader) oldVersions(ctx context.Context, secret Version) ([]Version, error) {
-	history, err := r.Client.History(ctx, secret.Path, nil)
+func oldVersions(ctx context.Context, histories migrate.Histories, secret Version) ([]Version, error) {
+	history, err := histories.Versions(ctx, secret.Path)
 	if dsv.KindOf(err) == dsv.KindDenied {
 		return nil, errNoHistory
 	}

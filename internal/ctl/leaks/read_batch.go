@@ -40,9 +40,10 @@ func (r *Reader) getAll(ctx context.Context, wanted []Version) ([]Version, error
 // fewVersions of one namespace are read singly, which costs less than to list it for their marks.
 const fewVersions = 8
 
-// getNumbered reads versions that have a number and no mark yet, and keeps their order.
-func (r *Reader) getNumbered(ctx context.Context, wanted []Version) ([]Version, error) {
-	marks, err := r.marksOf(ctx, wanted)
+// getNumbered reads versions that have a number and no mark yet, and keeps their order. listed may have some
+// of their secrets.
+func (r *Reader) getNumbered(ctx context.Context, wanted []Version, listed []migrate.Listed) ([]Version, error) {
+	marks, err := r.marksOf(ctx, wanted, listed)
 	if err != nil {
 		return nil, err
 	}
@@ -68,24 +69,31 @@ func (r *Reader) getNumbered(ctx context.Context, wanted []Version) ([]Version, 
 	}), nil
 }
 
-// marksOf lists the namespaces that have more than a few of the versions. It leaves out those that it cannot list.
-func (r *Reader) marksOf(ctx context.Context, versions []Version) (map[dsv.Path]match.NotSecretMark, error) {
+// marksOf returns the marks in listed, and lists the namespaces that have more than a few other versions. It leaves out
+// those that it cannot list.
+func (r *Reader) marksOf(ctx context.Context, versions []Version, listed []migrate.Listed) (map[dsv.Path]match.NotSecretMark, error) {
+	marks := map[dsv.Path]match.NotSecretMark{}
+	add := func(listed []migrate.Listed) {
+		for _, l := range listed {
+			marks[l.Path] = match.MarkOf(l.Labels)
+		}
+	}
+	add(listed)
 	counts := map[dsv.Namespace]int{}
 	for _, v := range versions {
-		counts[v.Path.NS]++
+		if _, isListed := marks[v.Path]; !isListed {
+			counts[v.Path.NS]++
+		}
 	}
-	marks := map[dsv.Path]match.NotSecretMark{}
 	for ns, count := range counts {
 		if count <= fewVersions {
 			continue
 		}
-		listed, err := migrate.Cluster{Client: r.Client, Namespace: ns.String()}.List(ctx, dsv.ListOptions{Deleted: true})
+		more, err := migrate.Cluster{Client: r.Client, Namespace: ns.String()}.List(ctx, dsv.ListOptions{Deleted: true})
 		if concernsAll(err) {
 			return nil, err
 		}
-		for _, l := range listed {
-			marks[l.Path] = match.MarkOf(l.Labels)
-		}
+		add(more)
 	}
 	return marks, nil
 }

@@ -63,11 +63,17 @@ func (c Cluster) History(ctx context.Context, name string) (History, error) {
 	if err != nil {
 		return History{}, err
 	}
-	metadata, err := c.Client.Metadata(ctx, p, nil)
+	return Histories{client: c.Client}.Of(ctx, p)
+}
+
+// Of is [Cluster.History] for a path.
+func (all Histories) Of(ctx context.Context, p dsv.Path) (History, error) {
+	c := Cluster{Client: all.client}
+	metadata, err := all.Metadata(ctx, p)
 	if err != nil {
 		return History{Vacated: vacatedOf(err)}, ignoreNotFound(err)
 	}
-	stored, err := c.Client.History(ctx, p, nil)
+	stored, err := all.Versions(ctx, p)
 	if ignoreNotFound(err) != nil {
 		return History{}, err
 	}

@@ -17,25 +17,25 @@ func (s *Secret) Compare(ctx context.Context) (difference string, _ error) {
 	if len(source.Versions) == 0 && source.Origin == nil {
 		return "is gone at the source", nil
 	}
-	difference, _, err = s.CompareWith(ctx, source, s.CompareValue)
+	difference, _, err = s.CompareWith(ctx, source, Histories{client: s.Target}, s.CompareValue)
 	return difference, err
 }
 
-// CompareWith is Compare for a history of the source that the caller has. compareValue is like CompareValue.
+// CompareWith is Compare for the histories that the caller has. compareValue is like CompareValue.
 // The target was the same at the offset asOf, unless it has changed since.
 func (s *Secret) CompareWith(
-	ctx context.Context, source History, compareValue func(context.Context, uint64) (string, error),
+	ctx context.Context, source History, here Histories, compareValue func(context.Context, uint64) (string, error),
 ) (difference string, asOf dsv.Position, _ error) {
-	target, err := s.Target.History(ctx, s.Path, nil)
+	target, err := here.Versions(ctx, s.Path)
 	if ignoreNotFound(err) != nil {
 		return "", asOf, err
 	}
-	difference, err = s.differenceOf(ctx, source, target, compareValue)
+	difference, err = s.differenceOf(ctx, source, target, here, compareValue)
 	return difference, target.Position, err
 }
 
 func (s *Secret) differenceOf(
-	ctx context.Context, source History, target dsv.History, compareValue func(context.Context, uint64) (string, error),
+	ctx context.Context, source History, target dsv.History, here Histories, compareValue func(context.Context, uint64) (string, error),
 ) (_ string, err error) {
 	if last := source.last(); last != uint64(len(target.Versions)) {
 		return fmt.Sprintf("ends with version %d at the source, and with %d here", last, len(target.Versions)), nil
@@ -59,7 +59,7 @@ func (s *Secret) differenceOf(
 			return fmt.Sprintf("version %d differs in %s", want.Version, what), nil
 		}
 	}
-	metadata, err := s.Target.Metadata(ctx, s.Path, nil)
+	metadata, err := here.Metadata(ctx, s.Path)
 	if err != nil {
 		return "", err
 	}

@@ -164,6 +164,16 @@ func (s *Secret) copyMetadata(ctx context.Context) error {
 	return err
 }
 
+// Size bounds the bytes of all values, if the source is a Cluster.
+func (h History) Size() (bytes int) {
+	for _, v := range h.Versions {
+		if !v.Destroyed {
+			bytes += v.PaddedSize
+		}
+	}
+	return bytes
+}
+
 // last returns the number of the last version, or 0 if there is none.
 func (h History) last() uint64 {
 	if len(h.Versions) == 0 {

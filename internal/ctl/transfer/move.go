@@ -96,11 +96,20 @@ func checkCopy(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	return nil, nil
 }
 
-// purgeSource purges the old name.
-// The purge is conditional, so the log rejects it if the secret has changed since the plan.
+// purgeOp returns the purge of the old name.
+// It is conditional, so the log rejects it if the secret has changed since the plan.
+func (s *MovedSecret) purgeOp() dsv.Op {
+	op := dsv.Op{Kind: dsv.OpPurge, Key: s.From.Key, IfUnchangedSince: s.History.Origin.Metadata.Position.String()}
+	if len(s.History.Versions) > 0 { // A restore must know that the values were moved, and not destroyed.
+		op.MovedTo = s.Path.String()
+	}
+	return op
+}
+
+// purgeSource purges one old name.
 func purgeSource(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 	options := &client.WriteOptions{IfUnchangedSince: &s.History.Origin.Metadata.Position}
-	if len(s.History.Versions) > 0 { // A restore must know that the values were moved, and not destroyed.
+	if s.purgeOp().MovedTo != "" {
 		options.MovedTo = s.Path
 	}
 	_, err := s.Target.Purge(ctx, s.From, options)

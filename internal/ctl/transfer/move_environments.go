@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/output"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 )
@@ -62,11 +63,14 @@ func (m *Move) findHeirs(ctx context.Context, environments []dsv.Inheritance) (h
 	if err != nil {
 		return nil, err
 	}
-	for _, layer := range possible {
-		users, err := m.Client.Environments(ctx, dsv.EnvironmentsOptions{Layer: layer})
-		if err != nil {
-			return nil, err
-		}
+	usersOf, err := fanout.Map(ctx, fanout.Requests, possible, func(ctx context.Context, layer dsv.Namespace) (dsv.Environments, error) {
+		return m.Client.Environments(ctx, dsv.EnvironmentsOptions{Layer: layer})
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i, layer := range possible {
+		users := usersOf[i]
 		if users.Hidden > 0 {
 			return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s is a layer of %s that you may not list, which would lose its secrets: "+
 				"nothing was moved", layer, output.Pluralize(users.Hidden, "environment")))

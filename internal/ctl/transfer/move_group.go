@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -9,7 +10,6 @@ import (
 	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/fanout"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
-	"github.com/dsvault/dsv/internal/meta"
 )
 
 // moveGroup is neighbouring secrets of one namespace that share their requests. Lists and batches only save work:
@@ -25,21 +25,19 @@ func (m *Move) inGroups(
 	ctx context.Context, verb string, secrets []*MovedSecret, do func(*moveGroup, context.Context) ([]dsv.Fault, error),
 ) ([]dsv.Fault, error) {
 	count := m.Note.Counter(verb, len(secrets))
-	groups := inBatches(secrets, func(s *MovedSecret) (dsv.Namespace, int) { return s.From.NS, s.size() })
-	faults, err := fanout.Map(ctx, fanout.Batches, groups, func(ctx context.Context, group []*MovedSecret) ([]dsv.Fault, error) {
-		return do(&moveGroup{m.Client, group, count}, ctx)
+	groups := inBatches(secrets, func(s *MovedSecret) (dsv.Namespace, int) { return s.From.NS, s.History.Size() })
+	faults := make([][]dsv.Fault, len(groups))
+	size := func(i int) (ops, bytes int) {
+		for _, s := range groups[i] {
+			bytes += s.History.Size()
+		}
+		return len(groups[i]), bytes
+	}
+	err := fanout.Writes(ctx, len(groups), size, func(ctx context.Context, i int) (err error) {
+		faults[i], err = do(&moveGroup{m.Client, groups[i], count}, ctx)
+		return err
 	})
 	return slices.Concat(faults...), err
-}
-
-// size bounds the bytes of all values of a secret.
-func (s *MovedSecret) size() (bytes int) {
-	for _, v := range s.History.Versions {
-		if !v.Destroyed {
-			bytes += v.PaddedSize
-		}
-	}
-	return bytes
 }
 
 // each calls do for all secrets of the group, and returns their faults.
@@ -82,12 +80,13 @@ func (g *moveGroup) copy(ctx context.Context) ([]dsv.Fault, error) {
 		return !isNewWithVersions || !goesWithGroup || !isUnchanged(s.From, s.History.Origin.Metadata.Position)
 	})
 	hasSameValues := g.copyTogether(ctx, together)
+	copies := migrate.ListHistories(ctx, g.client, lists.Map(together, func(s *MovedSecret) dsv.Path { return s.Path })...)
 	return g.each(ctx, func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
 		if !hasSameValues[s] {
 			return copyAndCompare(ctx, s)
 		}
 		valuesAreCompared := func(context.Context, uint64) (string, error) { return "", nil }
-		difference, asOf, err := s.CompareWith(ctx, s.History, valuesAreCompared)
+		difference, asOf, err := s.CompareWith(ctx, s.History, copies, valuesAreCompared)
 		if difference != "" || err != nil { // A version may have expired on both sides since the plan.
 			return copyAndCompare(ctx, s)
 		}
@@ -103,25 +102,11 @@ func (g *moveGroup) copyTogether(ctx context.Context, secrets []*MovedSecret) ma
 		return nil
 	}
 	from, to := secrets[0].From.NS, secrets[0].Path.NS
-	imports := lists.Map(secrets, func(s *MovedSecret) []dsv.Op { return s.History.ImportOps() })
-	var gets []dsv.Op
-	var withValue []*dsv.Op
-	for i, ops := range imports {
-		for j := range ops {
-			ops[j].Key = secrets[i].Path.Key
-			if ops[j].HasValue() {
-				gets = append(gets, dsv.Op{Kind: dsv.OpGet, Key: ops[j].Key, Version: ops[j].Import.Version})
-				withValue = append(withValue, &ops[j])
-			}
-		}
-	}
-	originals, err := migrate.GetAll(ctx, g.client, from, gets)
+	imports := lists.Map(secrets, func(s *MovedSecret) []dsv.Op { return withKey(s.History.ImportOps(), s.Path.Key) })
+	gets, originals, err := addValues(ctx, g.client, from, imports)
 	defer wipe(originals)
 	if err != nil {
 		return nil
-	}
-	for i, found := range originals {
-		withValue[i].Value = found.Value
 	}
 	for _, batch := range importBatches(imports) {
 		if _, err := g.client.Batch(ctx, to, batch, nil); err != nil {
@@ -136,42 +121,28 @@ func (g *moveGroup) copyTogether(ctx context.Context, secrets []*MovedSecret) ma
 	return lists.Set(secrets)
 }
 
-func wipe(all []dsv.Found) {
-	for _, found := range all {
-		found.Value.Wipe()
-	}
-}
-
-// importBatches arranges the imports of several secrets. A batch takes each key once, so all first versions come
-// first, and then all second ones.
-func importBatches(imports [][]dsv.Op) (batches [][]dsv.Op) {
-	for round := 0; ; round++ {
-		ops := lists.FilterMap(imports, func(ops []dsv.Op) (dsv.Op, bool) { return ops[min(round, len(ops)-1)], round < len(ops) })
-		if len(ops) == 0 {
-			return batches
-		}
-		intervals, labeled := 0, 0
-		for i, op := range ops {
-			hasLabels := op.Metadata != nil && !op.Metadata.Labels.IsZero()
-			intervals += len(op.Import.Intervals)
-			if i == 0 || intervals > meta.MaxNamedInBatch || hasLabels && labeled == dsv.MaxLabeledOps {
-				batches = append(batches, nil)
-				intervals = len(op.Import.Intervals)
-				labeled = 0
-			}
-			if hasLabels {
-				labeled++
-			}
-			batches[len(batches)-1] = append(batches[len(batches)-1], op)
-		}
-	}
-}
-
-// purge purges the old names whose copies are still there. The log takes each move as a transaction of its own.
+// purge purges the old names whose copies are still there.
 func (g *moveGroup) purge(ctx context.Context) ([]dsv.Fault, error) {
-	isUnchanged := g.unchanged(ctx, g.secrets[0].Path.NS)
+	to := g.secrets[0].Path.NS
+	isUnchanged := g.unchanged(ctx, to)
+	hasCopy := func(s *MovedSecret) bool { return s.comparedAt != nil && isUnchanged(s.Path, *s.comparedAt) }
+	together := slices.DeleteFunc(slices.Clone(g.secrets), func(s *MovedSecret) bool { return !hasCopy(s) })
+	purged := map[*MovedSecret]bool{}
+	for batch := range slices.Chunk(together, dsv.MaxMoveOps) {
+		_, err := g.client.Batch(ctx, batch[0].From.NS, lists.Map(batch, (*MovedSecret).purgeOp), nil)
+		if isRefusal(err) { // Single purges find the cause, and work below format.BatchedMoves too.
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(purged, lists.Set(batch))
+	}
 	return g.each(ctx, func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
-		if s.comparedAt == nil || !isUnchanged(s.Path, *s.comparedAt) {
+		if purged[s] {
+			return nil, nil
+		}
+		if !hasCopy(s) {
 			if fault, err := checkCopy(ctx, s); fault != nil || err != nil {
 				return fault, err
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"sync/atomic"
 
@@ -74,10 +75,40 @@ func (t moves) groupRequests(secrets int) int64 {
 	return count.Load()
 }
 
-// Each secret takes two requests for its history, two for that of its copy, and its purge.
+// More secrets take no more requests, as long as they fit a batch.
 func (t moves) groupSharesRequests() {
-	if requests := t.groupRequests(50); requests > 7*50 {
-		t.Errorf("50 secrets took %d requests", requests)
+	if few, many := t.groupRequests(10), t.groupRequests(dsv.MaxMoveOps); many > few {
+		t.Errorf("10 secrets took %d requests, and a batch of them %d", few, many)
+	}
+}
+
+// A list gives what the requests for single secrets do, also for keys that lie apart, and a missing one gets its error.
+func (t moves) listedHistories() {
+	changes := t.changes()
+	in, _ := t.namespace(40 * len(changes))
+	paths := []dsv.Path{nth(in, 9999)}
+	for i, name := range slices.Sorted(maps.Keys(changes)) {
+		paths = append(paths, nth(in, 40*i), nth(in, 40*i+1))
+		t.must(nil, t.put(nth(in, 40*i), "2", nil))
+		t.must(nil, changes[name](nth(in, 40*i)))
+	}
+	var requests atomic.Int64
+	counted := beforeRequests(t.Context(), func(int64) { requests.Add(1) })
+	listed := migrate.ListHistories(counted, t.c, paths...)
+	if requests.Load() > int64(len(changes)) {
+		t.Errorf("%d lists for %d pairs of keys", requests.Load(), len(changes))
+	}
+	for _, p := range paths {
+		requests.Store(0)
+		history, historyErr := listed.Versions(counted, p)
+		metadata, metadataErr := listed.Metadata(counted, p)
+		wantHistory, wantErr := t.c.History(t.Context(), p, nil)
+		wantMetadata, wantMetadataErr := t.c.Metadata(t.Context(), p, nil)
+		wantHistory.Position, wantMetadata.Position = history.Position, metadata.Position
+		sameErrors := dsv.CodeOf(historyErr) == dsv.CodeOf(wantErr) && dsv.CodeOf(metadataErr) == dsv.CodeOf(wantMetadataErr)
+		if !reflect.DeepEqual(history, wantHistory) || metadata != wantMetadata || !sameErrors || wantErr == nil && requests.Load() > 0 {
+			t.Errorf("%s after %d requests: %+v, %+v, %v, %v", p, requests.Load(), history, metadata, historyErr, metadataErr)
+		}
 	}
 }
 

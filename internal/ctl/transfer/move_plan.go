@@ -96,7 +96,10 @@ func (m *Move) check(ctx context.Context, secrets []*MovedSecret) error {
 	if faults := m.missingRights(ctx, secrets); len(faults) > 0 {
 		return refusal(faults, "nothing was moved")
 	}
-	faults, err := collectFaults(ctx, m.Note, "checked", secrets, m.inspect)
+	histories := migrate.ListHistories(ctx, m.Client, lists.Map(secrets, func(s *MovedSecret) dsv.Path { return s.From })...)
+	faults, err := collectFaults(ctx, m.Note, "checked", secrets, func(ctx context.Context, s *MovedSecret) (*dsv.Fault, error) {
+		return m.inspect(ctx, histories, s)
+	})
 	if err == nil && len(faults) > 0 {
 		return refusal(faults, "nothing was moved")
 	}
@@ -181,8 +184,8 @@ func (m *Move) checkTarget(ctx context.Context, secrets []*MovedSecret) error {
 }
 
 // inspect loads the history of a secret, and checks both its old and its new name.
-func (m *Move) inspect(ctx context.Context, s *MovedSecret) (_ *dsv.Fault, err error) {
-	if s.History, err = s.Source.History(ctx, s.Name); err != nil {
+func (m *Move) inspect(ctx context.Context, histories migrate.Histories, s *MovedSecret) (_ *dsv.Fault, err error) {
+	if s.History, err = histories.Of(ctx, s.From); err != nil {
 		return nil, err
 	}
 	origin := s.History.Origin

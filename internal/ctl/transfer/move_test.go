@@ -71,6 +71,7 @@ func TestMovesAndRemovals(t *testing.T) {
 		"group's disturbances": moves.groupDisturbances,
 		"group after a write":  moves.groupWithAWriteAfterThePlan,
 		"removals in batches":  moves.removalsInBatches,
+		"listed histories":     moves.listedHistories,
 		"surveys":              moves.surveys,
 	} {
 		t.Run(name, func(t *testing.T) { test(moves{t, m.c, auth.CallerWith(me.Rules)}) })
@@ -103,10 +104,11 @@ func (t moves) falseCopies() {
 	t.must(nil, t.move(t.Context(), other, imported))
 	seen, err := t.c.Metadata(t.Context(), from, nil)
 	t.must(seen, err)
-	batch := []dsv.Op{{Kind: dsv.OpPurge, Key: from.Key, IfUnchangedSince: seen.Position.String(), MovedTo: imported.String()}}
-	errs := []error{
-		errOf(t.c.Batch(t.Context(), from.NS, batch, nil)),
-		errOf(t.c.Purge(t.Context(), from, &client.WriteOptions{MovedTo: imported})),
+	purge := dsv.Op{Kind: dsv.OpPurge, Key: from.Key, IfUnchangedSince: seen.Position.String(), MovedTo: imported.String()}
+	errs := []error{errOf(t.c.Purge(t.Context(), from, &client.WriteOptions{MovedTo: imported}))}
+	for _, to := range []string{"", nth(imported, 0).String(), free.String()} {
+		second := dsv.Op{Kind: dsv.OpPurge, Key: nth(from, 0).Key, IfUnchangedSince: purge.IfUnchangedSince, MovedTo: to}
+		errs = append(errs, errOf(t.c.Batch(t.Context(), from.NS, []dsv.Op{purge, second}, nil)))
 	}
 	for _, to := range []dsv.Path{from, free, notImported} {
 		errs = append(errs, errOf(t.c.Purge(t.Context(), from, &client.WriteOptions{IfUnchangedSince: &seen.Position, MovedTo: to})))

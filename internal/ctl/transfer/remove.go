@@ -121,12 +121,13 @@ func (r *Removal) removeAll(ctx context.Context, secrets []migrate.Listed) ([]ds
 	for _, batch := range inBatches(secrets, func(l migrate.Listed) (dsv.Namespace, int) { return l.Path.NS, 0 }) {
 		batches = slices.AppendSeq(batches, slices.Chunk(batch, removalsInBatch))
 	}
-	faults, err := fanout.Map(ctx, fanout.Batches, batches, func(ctx context.Context, batch []migrate.Listed) ([]dsv.Fault, error) {
-		faults, err := r.remove(ctx, batch)
-		if err == nil {
-			count(len(batch))
+	faults := make([][]dsv.Fault, len(batches))
+	size := func(i int) (ops, bytes int) { return len(batches[i]) * dsv.MaxBatchOps / removalsInBatch, 0 }
+	err := fanout.Writes(ctx, len(batches), size, func(ctx context.Context, i int) (err error) {
+		if faults[i], err = r.remove(ctx, batches[i]); err == nil {
+			count(len(batches[i]))
 		}
-		return faults, err
+		return err
 	})
 	return slices.Concat(faults...), err
 }

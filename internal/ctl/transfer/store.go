@@ -191,7 +191,8 @@ func (p *Plan) Store(ctx context.Context) error {
 	count := t.Note.Counter("stored", len(p.Rows))
 	var done atomic.Int64
 	// A failure lets the requests under way end, so that their outcome is known.
-	err := fanout.Each(ctx, fanout.Batches, len(p.requests), func(_ context.Context, n int) error {
+	size := func(n int) (ops, bytes int) { return len(p.requests[n].Values), p.requests[n].size }
+	err := fanout.Writes(ctx, len(p.requests), size, func(_ context.Context, n int) error {
 		q := p.requests[n]
 		stored, err := q.store(ctx, t)
 		if err != nil {

@@ -143,7 +143,11 @@ func (s *Sync) Run(ctx context.Context) error {
 	}
 	s.noteOldSource()
 	s.check.warn(s.Note, lists.FilterMap(work, s.pendingWriteOf))
-	faults, err := collectFaults(ctx, s.Note, "checked", work, s.syncSecret)
+	err := s.importNew(ctx, work)
+	if err == nil {
+		rest := slices.DeleteFunc(slices.Clone(work), func(p *pair) bool { return p.change.State != "" })
+		faults, err = collectFaults(ctx, s.Note, "checked", rest, s.syncSecret)
+	}
 	s.Changes = lists.FilterMap(work, func(p *pair) (SyncChange, bool) { return p.change, p.change.State != "" })
 	if err != nil {
 		s.Note("the import is not complete. Run the same command again to continue")

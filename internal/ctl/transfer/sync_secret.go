@@ -56,10 +56,16 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 		return nil, err
 	}
 	source, err := s.source.History(ctx, p.name)
+	if err != nil {
+		return nil, sourceError(err)
+	}
+	return s.follow(ctx, p, source, copied, func(ops []dsv.Op) error { return s.apply(ctx, p, copied, ops) })
+}
+
+// follow calls apply with the steps that make a copy like its source, unless it finds a fault. Then it sets p.change.
+func (s *Sync) follow(ctx context.Context, p *pair, source, copied migrate.History, apply func([]dsv.Op) error) (*dsv.Fault, error) {
 	_, wasListed := s.target.secrets[p.name]
 	switch {
-	case err != nil:
-		return nil, sourceError(err)
 	case source.Origin == nil && copied.Origin == nil:
 		return nil, nil
 	case copied.Origin == nil && wasListed:
@@ -93,7 +99,7 @@ func (s *Sync) catchUp(ctx context.Context, p *pair) (*dsv.Fault, error) {
 		return fault, nil
 	}
 	if !s.DryRun {
-		if err := s.apply(ctx, p, copied, ops); err != nil {
+		if err := apply(ops); err != nil {
 			return nil, err
 		}
 	}

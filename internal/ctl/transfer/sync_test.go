@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/http/httptrace"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ func TestSyncs(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(syncs){
 		"each change":      syncs.eachChange,
+		"new ones":         syncs.newOnesShareRequests,
 		"both sides":       syncs.bothSides,
 		"deleted versions": syncs.deletedVersions,
 		"prune":            syncs.prune,
@@ -170,6 +172,28 @@ func (t syncs) purgedCopies() {
 }
 
 // eachStep interrupts a first and a later run after each of their writes, and lets the source go on.
+// New secrets in each state come together, and one that is written here meanwhile holds up no other.
+func (t syncs) newOnesShareRequests() {
+	changes := t.changes()
+	from, to := t.namespace(dsv.MaxSyncOps + len(changes))
+	for i, name := range slices.Sorted(maps.Keys(changes)) {
+		t.must(nil, t.put(nth(from, i), "2", nil))
+		t.must(nil, changes[name](nth(from, i)))
+	}
+	const taken = dsv.MaxSyncOps + 1
+	s := t.between(from, to, Sync{Confirm: func(Arrivals) error { return t.put(nth(to, taken), "own", nil) }})
+	var requests atomic.Int64
+	err := s.Run(beforeRequests(t.Context(), func(int64) { requests.Add(1) }))
+	if err == nil || len(dsv.AsError(err).Faults) != 1 || len(s.Changes) != dsv.MaxSyncOps+len(changes)-1 || requests.Load() > 3*dsv.MaxSyncOps {
+		t.Errorf("%d changes after %d requests: %v", len(s.Changes), requests.Load(), err)
+	}
+	for i := range dsv.MaxSyncOps + len(changes) {
+		if got, want := t.describe(nth(to, i)), t.describe(nth(from, i)); (got == want) != (i != taken) {
+			t.Errorf("%s is\n%sand its source\n%s", nth(to, i), got, want)
+		}
+	}
+}
+
 func (t syncs) eachStep() {
 	ctx := t.Context()
 	for _, begin := range []func() (from, to dsv.Path){t.secret, t.copied} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/access/auth"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
 	"github.com/dsvault/dsv/internal/ctl/preflight"
 	"github.com/dsvault/dsv/internal/meta"
@@ -92,8 +93,9 @@ func (u *Undeletion) Plan(ctx context.Context) error {
 func (u *Undeletion) deletionsOf(ctx context.Context, listed []migrate.Listed) (all []history.Deletion, _ error) {
 	var mu sync.Mutex
 	u.Deletes = map[dsv.Path]dsv.LastChange{}
+	histories := migrate.ListHistories(ctx, u.Client, lists.Map(listed, func(l migrate.Listed) dsv.Path { return l.Path })...)
 	err := forEach(ctx, u.Note, "checked", len(listed), func(ctx context.Context, i int) error {
-		h, err := u.Client.History(ctx, listed[i].Path, nil)
+		h, err := histories.Versions(ctx, listed[i].Path)
 		if d, isDeleted := history.DeletionOf(listed[i].Path, h.Versions); isDeleted {
 			mu.Lock()
 			defer mu.Unlock()

@@ -97,8 +97,14 @@ func (u *Undo) Run(ctx context.Context) error {
 		namespaces[steps[0].Path.NS] = append(namespaces[steps[0].Path.NS], steps)
 	}
 	order := slices.SortedFunc(maps.Keys(namespaces), func(a, b dsv.Namespace) int { return strings.Compare(a.String(), b.String()) })
+	size := func(i int) (ops, bytes int) {
+		for _, s := range slices.Concat(namespaces[order[i]]...) {
+			ops, bytes = ops+1, bytes+s.value.Len()
+		}
+		return ops, bytes
+	}
 	// A failure lets the namespaces under way end, so that their outcome is known.
-	err := fanout.Each(ctx, fanout.Batches, len(order), func(_ context.Context, i int) error {
+	err := fanout.Writes(ctx, len(order), size, func(_ context.Context, i int) error {
 		for _, steps := range namespaces[order[i]] {
 			if err := u.commit(ctx, steps); err != nil {
 				return err
