@@ -63,6 +63,7 @@ func run(ctx context.Context, o options, out io.Writer) (failures error) {
 			fits := (!r.flat || namespaces == 1) && secrets <= cmp.Or(r.atMost, secrets)
 			if ctx.Err() == nil && fits && (r.name == r.batch || chosen.MatchString(r.name)) {
 				result := s.measure(ctx, o, r)
+				fmt.Fprintf(os.Stderr, "%s %s: %.3f s\n", shape, r.name, result.took.Seconds()) // A whole run takes minutes.
 				results = append(results, result)
 				failures = errors.Join(failures, result.err)
 			}

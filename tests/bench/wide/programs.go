@@ -32,6 +32,9 @@ func (t *trial) execute(cmd *exec.Cmd) (err error) {
 		"DSV_CA=" + t.cluster.Layout().CACert(),
 		"DSV_TOKEN_FILE=" + t.cluster.Layout().Token(),
 		"DSV_ADMIN_TOKEN_FILE=" + t.cluster.Layout().AdminToken(),
+		"VAULT_ADDR=" + t.cluster.Endpoint(0),
+		"VAULT_CACERT=" + t.cluster.Layout().CACert(),
+		"VAULT_TOKEN=" + t.token,
 	}
 	if t.output, err = cmd.Output(); err != nil {
 		return fmt.Errorf("%v: %w: %s", cmd.Args[1:], err, stderr.Bytes()[max(stderr.Len()-600, 0):])
@@ -84,6 +87,19 @@ func writeFile(extension string, line func(secret) string) step {
 		text := strings.Join(lists.Map(t.secrets, line), "\n") + "\n"
 		return os.WriteFile(filepath.Join(t.dir, t.name()+"."+extension), []byte(text), 0o600)
 	}
+}
+
+// rotateFile writes NAME.yaml, which gives each secret a random value.
+func rotateFile(t *trial) error {
+	entries := lists.Map(t.secrets, func(s secret) string { return "  " + s.path(t.tree) + ": {every: 30d, random: {}}\n" })
+	return os.WriteFile(filepath.Join(t.dir, t.name()+".yaml"), []byte("secrets:\n"+strings.Join(entries, "")), 0o600)
+}
+
+// addContext names the cluster NAME, so that it can be the source of an import too.
+func addContext(t *trial) error {
+	layout := t.cluster.Layout()
+	return t.execute(t.cluster.Ctl(t.ctx, "context", "add", t.name(),
+		"--addr", strings.Join(t.cluster.Endpoints(), ","), "--ca", layout.CACert(), "--token-file", layout.Token()))
 }
 
 // leak has a new token read all secrets. The token has the name of the trial.

@@ -25,6 +25,10 @@ var (
 	yamlFile  = writeFile("yaml", func(s secret) string { return fmt.Sprintf("%q: %q", s.name(), s.value) })
 	template  = writeFile("dsv", func(s secret) string { return s.key + "=secret(" + s.key + ")" })
 	deleteAll = ctl("secret delete -r TREE: --yes")
+
+	leavesStored = steps(isStored, leaves("stored"))
+	givenStored  = given("stored", putBatches)
+	givenDeleted = given("deleted", givenStored, mark, deleteAll)
 )
 
 // rows has those that read first, since some of them search the whole cluster.
@@ -63,28 +67,32 @@ var rows = []row{
 	{name: "dsvctl/exposed", batch: reads, before: leak, do: ctl("audit exposed NAME -o json"), check: printsKeys},
 	{name: "dsvctl/exposed-compare", batch: reads, before: leak, do: ctl("audit exposed NAME --compare -o json"), check: printsKeys},
 
-	{name: writes, batch: writes, do: putBatches, check: isStored},
-	{name: "go/put", batch: writes, do: putEach, check: isStored},
-	{name: "go/erase", batch: writes, before: putBatches, do: erase, check: isEmpty},
-	{name: "http/put-batches", batch: writes, do: httpPutBatches, check: isStored},
+	{name: writes, batch: writes, do: putBatches, check: leavesStored},
+	{name: "go/put", batch: writes, do: putEach, check: leavesStored},
+	{name: "go/erase", batch: writes, before: givenStored, do: erase, check: isEmpty},
+	{name: "http/put-batches", batch: writes, do: httpPutBatches, check: leavesStored},
 	{name: "vault/write", batch: writes, do: vaultWrite, check: steps(vaultRead, hasValues)},
-	{name: "python/batch", batch: writes, do: python("put"), check: isStored},
-	{name: "node/batch", batch: writes, do: node("put"), check: isStored},
-	{name: "dsvctl/import", batch: writes, before: yamlFile, do: ctl("secret import -n TREE NAME.yaml"), check: isStored},
-	{name: "dsvctl/import-env", batch: writes, before: envFile, do: ctl("secret import -n TREE NAME.env"), check: isStored, flat: true},
-	{name: "dsvctl/copy", batch: writes, do: ctl("secret copy -r " + shared + ": TREE:"), check: isStored},
-	{name: "dsvctl/delete", batch: writes, before: putBatches, do: deleteAll, check: isEmpty},
-	{name: "dsvctl/purge", batch: writes, before: putBatches, do: ctl("secret purge -r TREE: --yes"), check: isEmpty},
+	{name: "python/batch", batch: writes, do: python("put"), check: leavesStored},
+	{name: "node/batch", batch: writes, do: node("put"), check: leavesStored},
+	{name: "dsvctl/import", batch: writes, before: yamlFile, do: ctl("secret import -n TREE NAME.yaml"), check: leavesStored},
+	{name: "dsvctl/import-env", batch: writes, before: envFile, do: ctl("secret import -n TREE NAME.env"), check: leavesStored, flat: true},
+	{name: "dsvctl/import-vault", batch: writes, do: ctl("secret import -n TREE vault:" + shared), check: steps(vaultRead, hasValues)},
 	{
-		name: "dsvctl/undelete", batch: writes, before: steps(putBatches, mark, deleteAll),
-		do: ctl("secret undelete -r TREE: --since MARK --yes"), check: isStored,
+		name: "dsvctl/import-cluster", batch: writes, before: addContext,
+		do: ctl("secret import -n TREE dsv:NAME/" + shared + " --history"), check: isStored,
 	},
+	{name: "dsvctl/copy", batch: writes, do: ctl("secret copy -r " + shared + ": TREE:"), check: leavesStored},
+	{name: "dsvctl/delete", batch: writes, before: steps(givenStored, mark), do: deleteAll, check: steps(isEmpty, leaves("deleted"))},
+	{name: "dsvctl/purge", batch: writes, before: givenStored, do: ctl("secret purge -r TREE: --yes"), check: isEmpty},
+	{name: "dsvctl/undelete", batch: writes, before: givenDeleted, do: ctl("secret undelete -r TREE: --since MARK --yes"), check: isStored},
+	{name: "dsvctl/rollback", batch: writes, before: givenDeleted, do: ctl("secret rollback TREE: --at MARK --yes"), check: isStored, flat: true},
 	{
-		name: "dsvctl/rollback", batch: writes, before: steps(putBatches, mark, deleteAll),
-		do: ctl("secret rollback TREE: --at MARK --yes"), check: isStored, flat: true,
-	},
-	{
-		name: "dsvctl/move", batch: writes, before: putBatches,
+		name: "dsvctl/move", batch: writes, before: givenStored,
 		do: ctl("secret move -r TREE: TREE-new: --yes"), check: steps(isEmpty, in("-new", isStored)),
 	},
+	{name: "dsvctl/rotate", batch: writes, before: rotateFile, do: ctl("rotate NAME.yaml"), check: steps(listTree(0), hasNames), atMost: 1000},
+
+	// These come last, since they protect a prefix, which the rows above would report as left out.
+	{name: "end-to-end/put-batches", batch: writes, before: endToEnd, do: putBatches, check: steps(isStored, leaves("protected"))},
+	{name: "end-to-end/get-batches", batch: reads, before: steps(endToEnd, given("protected", putBatches, isStored)), do: getBatches, check: hasValues},
 }

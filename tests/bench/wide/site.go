@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/client/e2e"
 	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
@@ -25,10 +26,13 @@ type site struct {
 	secrets []secret
 	start   time.Duration // what dsvctl takes to start, connect and make one request
 	trials  int
+
+	left     map[string][]*trial // by the state of their trees
+	endToEnd *client.Client      // nil until a row needs it
 }
 
 func startSite(ctx context.Context, bin string, secrets []secret) (_ *site, err error) {
-	s := &site{secrets: secrets}
+	s := &site{secrets: secrets, left: map[string][]*trial{}}
 	if s.dir, err = os.MkdirTemp("", "dsv-wide-"); err != nil {
 		return nil, err
 	}
@@ -61,10 +65,30 @@ func (s *site) fill(ctx context.Context) error {
 }
 
 func (s *site) close() error {
-	if s.client != nil {
-		s.client.Close()
+	for _, c := range []*client.Client{s.client, s.endToEnd} {
+		if c != nil {
+			c.Close()
+		}
 	}
 	return errors.Join(s.cluster.Close(), os.RemoveAll(s.dir))
+}
+
+// endToEnd gives a trial an end-to-end client, and a tree under a protected prefix.
+func endToEnd(t *trial) error {
+	if t.endToEnd == nil {
+		if _, err := t.cluster.Protect(t.ctx, "safe"); err != nil {
+			return err
+		}
+		config, err := t.cluster.EndToEnd(t.ctx)
+		if err != nil {
+			return err
+		}
+		if t.endToEnd, err = e2e.New(config); err != nil {
+			return err
+		}
+	}
+	t.client, t.tree = t.endToEnd, "safe/"+t.name()
+	return nil
 }
 
 var errLimit = errors.New("it has met the time limit")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/ctl/fanout"
 )
 
@@ -18,6 +19,7 @@ const callers = 8
 type trial struct {
 	*site
 	ctx      context.Context
+	client   *client.Client // that of the site, unless a step has chosen another
 	tree     string
 	overhead time.Duration // the start of a program, which does not count
 	mark     dsv.Time
@@ -29,7 +31,7 @@ type trial struct {
 
 func (s *site) newTrial(ctx context.Context, tree string) *trial {
 	s.trials++
-	return &trial{site: s, ctx: ctx, tree: tree, got: map[string]string{}}
+	return &trial{site: s, ctx: ctx, client: s.client, tree: tree, got: map[string]string{}}
 }
 
 func (t *trial) found(namespace, key, value string) {
@@ -52,6 +54,26 @@ func steps(all ...step) step {
 				return err
 			}
 		}
+		return nil
+	}
+}
+
+// leaves offers the tree of a trial to one later trial that needs it in this state.
+func leaves(state string) step {
+	return func(t *trial) error {
+		t.left[state] = append(t.left[state], t)
+		return nil
+	}
+}
+
+// given takes over a tree that an earlier trial has left in a state, or else brings its own into that state.
+func given(state string, prepare ...step) step {
+	return func(t *trial) error {
+		left := t.left[state]
+		if len(left) == 0 {
+			return steps(prepare...)(t)
+		}
+		t.tree, t.mark, t.left[state] = left[0].tree, left[0].mark, left[1:]
 		return nil
 	}
 }
