@@ -27,9 +27,15 @@ func (n *Node) certificateExpiries() []identity.Expiry {
 	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Expiries)...)
 }
 
-// certificateFindings returns a finding for each certificate that expires soon or has expired.
+// certificateFindings returns a finding for each certificate that expires soon or has expired, and one if a broker's
+// passes for this node's.
 func (n *Node) certificateFindings() []*health.Finding {
-	return expiryFindings(n.certificateExpiries(), n.creds.id != nil && n.creds.id.Expired())
+	findings := expiryFindings(n.certificateExpiries(), n.creds.id != nil && n.creds.id.Expired())
+	if n.creds.id != nil && n.creds.id.BrokerPassesAs(n.creds.apiID) {
+		findings = append(findings, health.BrokerPassesAsNode.Newf("the brokers' certificate has this node's host name and authority, "+
+			"so curl and Vault's clients would give their tokens to whoever has its key"))
+	}
+	return findings
 }
 
 // expiryFindings implements certificateFindings. ownExpired is about the certificate that other nodes and Kafka see.

@@ -23,13 +23,14 @@ func TestOnlyANodeGetsTheToken(t *testing.T) {
 		t.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca.PEM())
+	trusted := identity.WithBrokerCAs(ca.PEM()) // An authority from before 0.7 signs for the brokers too.
+	roots.AppendCertsFromPEM(trusted)
 	own := func(http2 bool) *http.Client {
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: http2}
 		return &http.Client{Transport: transport}
 	}
 	for name, cfg := range map[string]client.Config{
-		"built-in": {CAPEM: ca.PEM()}, "HTTP/1.1": {HTTPClient: own(false)}, "HTTP/2": {HTTPClient: own(true)},
+		"built-in": {CAPEM: trusted}, "HTTP/1.1": {HTTPClient: own(false)}, "HTTP/2": {HTTPClient: own(true)},
 	} {
 		for _, role := range []identity.Role{identity.RoleNode, identity.RoleBroker, identity.RoleKeeper} {
 			var asked atomic.Bool

@@ -50,30 +50,36 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 		IsCA:           true,
 		MaxPathLenZero: true,
 	}
-	cert, key, err := certify(t, nil)
+	key := newKey()
+	brokers, err := newBrokerCA(*t, cluster, key)
+	if err != nil {
+		return nil, err
+	}
+	t.ExtraExtensions = []pkix.Extension{brokers}
+	cert, err := certify(t, key, nil)
 	if err != nil {
 		return nil, err
 	}
 	return &CA{cert: cert, key: key}, nil
 }
 
-// certify generates a key and makes its certificate from the template t. If by is nil, the certificate is self-signed.
-func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey, error) {
-	key := crypt.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+func newKey() *ecdsa.PrivateKey { return crypt.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
+
+// certify makes the certificate of a key from the template t. If by is nil, the certificate is self-signed.
+func certify(t *x509.Certificate, key *ecdsa.PrivateKey, by *CA) (*x509.Certificate, error) {
 	by = cmp.Or(by, &CA{cert: t, key: key})
 	t.NotBefore, t.BasicConstraintsValid = cmp.Or(t.NotBefore, time.Now().Add(-backdate)), true
 	der, err := x509.CreateCertificate(rand.Reader, t, by.cert, key.Public(), by.key)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	cert, err := x509.ParseCertificate(der)
-	return cert, key, err
+	return x509.ParseCertificate(der)
 }
 
 // Cluster is the name of the cluster that this CA issues for.
 func (ca *CA) Cluster() string { return ca.cert.URIs[0].Host }
 
-// PEM returns the CA's certificate and those of the other trusted CAs, which is the content of Files.CA.
+// PEM returns the CA's certificate and those of the other trusted CAs, which is the clients' ca.crt.
 func (ca *CA) PEM() []byte { return append(certPEM(ca.cert.Raw), ca.others...) }
 
 // IsOnlyTrusted reports whether no other CA is trusted.
@@ -115,7 +121,12 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
-	leaf, priv, err := certify(t, ca)
+	issuer := ca
+	if role == RoleBroker {
+		issuer = &CA{cert: cmp.Or(brokerCAIn(ca.cert), ca.cert), key: ca.key}
+	}
+	priv := newKey()
+	leaf, err := certify(t, priv, issuer)
 	if err != nil {
 		return nil, nil, fmt.Errorf("identity: issue %s: %w", id, err)
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/dsvault/dsv/internal/base/lists"
 )
 
 // Files are the paths of an identity.
@@ -117,6 +119,11 @@ func newMaterial(cas, certs []*x509.Certificate, keys []crypto.Signer) *material
 		m.cert.PrivateKey, m.cert.Leaf = keyOf(certs[0], keys), certs[0]
 	}
 	h := sha256.New()
+	brokerCAs := slices.DeleteFunc(lists.Map(cas, brokerCAIn), func(c *x509.Certificate) bool { return c == nil })
+	cas = slices.DeleteFunc(slices.Clone(cas), func(c *x509.Certificate) bool { return slices.ContainsFunc(brokerCAs, c.Equal) })
+	for _, c := range brokerCAs {
+		m.roots.AddCert(c)
+	}
 	for _, c := range cas {
 		m.roots.AddCert(c)
 		h.Write(c.Raw)

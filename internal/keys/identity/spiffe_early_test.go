@@ -21,13 +21,14 @@ import (
 func answerOf(t *testing.T, ca *CA, delay time.Duration, trusted ...*CA) *workloadapi.X509Context {
 	t.Helper()
 	id := ID{domain, domain, RoleNode, "n1"}
-	cert, key, err := certify(&x509.Certificate{
+	key := newKey()
+	cert, err := certify(&x509.Certificate{
 		URIs:        []*url.URL{id.url()},
 		NotBefore:   time.Now().Add(delay),
 		NotAfter:    time.Now().Add(delay + time.Hour),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-	}, ca)
+	}, key, ca)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,10 +111,11 @@ func TestEarlyCA(t *testing.T) {
 		first := answerOf(t, ca, 0)
 		w.OnX509ContextUpdate(first)
 		own := <-w.first
-		cert, key, err := certify(&x509.Certificate{
+		key := newKey()
+		cert, err := certify(&x509.Certificate{
 			NotBefore: time.Now().Add(time.Minute), NotAfter: time.Now().Add(time.Hour),
 			KeyUsage: x509.KeyUsageCertSign, IsCA: true,
-		}, nil)
+		}, key, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -125,7 +125,11 @@ func HTTPClientTLS(caFile string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: newMaterial(certs, nil, nil).roots}, nil
+	roots := x509.NewCertPool()
+	for _, c := range certs {
+		roots.AddCert(c)
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots}, nil
 }
 
 // BrokerTLS is the client side towards the Kafka broker at host, a name or an IP

@@ -19,7 +19,8 @@ func ownCA(t *testing.T) (f Files, write func(begins time.Duration, uses ...x509
 	}
 	write = func(begins time.Duration, uses ...x509.ExtKeyUsage) {
 		from := time.Now().Add(begins)
-		c, k, err := certify(&x509.Certificate{URIs: []*url.URL{ID{"prod", "prod", RoleNode, "n1"}.url()}, NotBefore: from, NotAfter: from.Add(time.Hour), ExtKeyUsage: uses}, ca)
+		k := newKey()
+		c, err := certify(&x509.Certificate{URIs: []*url.URL{ID{"prod", "prod", RoleNode, "n1"}.url()}, NotBefore: from, NotAfter: from.Add(time.Hour), ExtKeyUsage: uses}, k, ca)
 		if err == nil {
 			err = WriteFiles(f, ca.PEM(), certPEM(c.Raw), keyPEM(k))
 		}

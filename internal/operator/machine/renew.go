@@ -102,10 +102,11 @@ func (m *Machine) planRenewal(ctx context.Context, b *bundle.Bundle) ([]*change,
 // checkSuccession refuses to replace a certificate unasked if that loses something.
 func (c *change) checkSuccession() error {
 	present := Leaf(c.installed)
+	cluster := idOf([]*x509.Certificate{c.leaf()}).Cluster
 	switch {
 	case present == nil:
 		return nil
-	case !IsIssuedFor(present, idOf([]*x509.Certificate{c.leaf()}).Cluster):
+	case !IsIssuedFor(present, cluster) && present.Issuer.CommonName != identity.BrokerCAPrefix+cluster:
 		return refusal("%s has a certificate that DSV has not issued. To give that up, run dsvctl install --replace certificates", c.who)
 	case present.NotBefore.After(c.leaf().NotBefore):
 		return refusal("%s has a newer certificate already. Check this workstation's clock, and run dsvctl certs renew --push", c.who)

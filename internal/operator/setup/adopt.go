@@ -82,7 +82,7 @@ func (d *Directory) AdoptCertificate(folder string, cert, key []byte) error {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return failure.File(folder, err)
 	}
-	if err := identity.WriteFiles(Identity(folder), authorities, cert, key); err != nil || folder != d.Layout().Broker() {
+	if err := identity.WriteFiles(Identity(folder), identity.WithBrokerCAs(authorities), cert, key); err != nil || folder != d.Layout().Broker() {
 		return err
 	}
 	return d.writeKeystore()

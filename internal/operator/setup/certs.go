@@ -142,7 +142,7 @@ func (d *Directory) changeCA(done string, change func(*identity.CA) (*identity.C
 // spreadAuthorities gives every folder, and the custodians' file, the text of ca.crt.
 func (d *Directory) spreadAuthorities(text []byte) error {
 	for _, o := range d.subjects() {
-		if err := d.write(Identity(o.dir).CA, text, 0o644); err != nil {
+		if err := d.write(Identity(o.dir).CA, identity.WithBrokerCAs(text), 0o644); err != nil {
 			return err
 		}
 	}
@@ -198,7 +198,7 @@ func (d *Directory) issue(ca *identity.CA, o subject) error {
 	}
 	defer clear(key)
 	f := Identity(o.dir)
-	if err := identity.WriteFiles(f, ca.PEM(), cert, key); err != nil {
+	if err := identity.WriteFiles(f, identity.WithBrokerCAs(ca.PEM()), cert, key); err != nil {
 		return err
 	}
 	d.noteMade(f.Cert)

@@ -152,6 +152,8 @@ var (
 	KeeperAlarm = define("keeper-alarm", Degraded, "operate/keepers", noEffect)
 	// CertificateExpires means that a certificate expires soon, or is not valid now.
 	CertificateExpires = define("certificate-expires", Warning, "operate/certificates", noEffect)
+	// BrokerPassesAsNode means that clients would accept a broker's certificate for the node's.
+	BrokerPassesAsNode = define("broker-passes-as-node", Warning, "operate/certificates", noEffect)
 	// FileRefused means that the node would not start again with the files that it has now.
 	FileRefused = define("file-refused", Warning, "runbooks/node-down", noEffect)
 	// NoRoomToReopen means that the disk is too full to open the store again.

@@ -88,6 +88,7 @@ func init() {
 		"The alarm is harmless if you gave the node a new or older disk, and ends when you restart the node.", KeeperAlarm)
 	setNextStep("Run dsvctl certs renew --dir DIR --push. Without SSH, leave out --push and copy the new files yourself. "+
 		"Brokers other than dsv-kafka need a restart by hand.", CertificateExpires)
+	setNextStep("Change the authority, beginning with dsvctl certs authority add --dir DIR.", BrokerPassesAsNode)
 	setNextStep("Correct the file that the node's log names, before the node restarts.", FileRefused)
 	setNextStep("Raise audit.max_bytes and restart the nodes one at a time, or free disk space. "+
 		"dsvctl audit list --since 10m shows who causes the most records.", AuditDropping)

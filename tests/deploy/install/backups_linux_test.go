@@ -94,7 +94,7 @@ func TestBackupJobs(t *testing.T) {
 	s.expect(0, "dsvctl people set 2/alice,bob,dave --dir prod && dsvctl install --dir prod --replace people.pub")
 	s.awaitJobs("have changed", 1, 2, 3)
 	s.expect(0, "dsvctl certs authority add --dir prod && dsvctl certs push --dir prod")
-	s.expect(0, "test $(grep -c BEGIN $SITE/"+host(1)+"/etc/dsv-backup-job/cluster.yaml) = 2")
+	s.expect(0, "test $(grep -c BEGIN $SITE/"+host(1)+"/etc/dsv-backup-job/cluster.yaml) = 4")
 
 	place := s.path(host(1), "mnt/site-1")
 	files, err := filepath.Glob(place + "/*")

@@ -108,7 +108,7 @@ func (s *site) startKafka() (address string) {
 		cert, key, err := ca.Issue(role, "kafka", []string{"127.0.0.1"}, time.Hour)
 		must(s.t, err)
 		files := identity.Files{CA: s.path(dir, names[0]), Cert: s.path(dir, names[1]), Key: s.path(dir, names[2])}
-		must(s.t, identity.WriteFiles(files, ca.PEM(), cert, key))
+		must(s.t, identity.WriteFiles(files, identity.WithBrokerCAs(ca.PEM()), cert, key))
 		return files
 	}
 	issue(identity.RoleOperator, "workstation", "kafka-ca.crt", "kafka.crt", "kafka.key")

@@ -23,7 +23,7 @@ have_one_authority() {
 	local host
 	[ "$(grep -c BEGIN prod/ca/ca.crt)" = 1 ]
 	for host in vault{1..5}; do
-		on "$host" 'cat /etc/dsv/ca.crt' | cmp - prod/ca/ca.crt
+		on "$host" 'cat /etc/dsv/ca.crt' | cmp - prod/operator/ca.crt
 	done
 }
 

@@ -35,7 +35,7 @@ func TestTraffic(t *testing.T) {
 
 	t.Run("a certificate without the name", func(t *testing.T) {
 		nodes := c.Endpoints()
-		nodes[0] = serveTLS(t, c.Layout().Broker(), func(_ http.ResponseWriter, r *http.Request) {
+		nodes[0] = serveTLS(t, c.Layout().Keeper("k1"), func(_ http.ResponseWriter, r *http.Request) {
 			t.Errorf("a server without the balancer's name got %s %s", r.Method, r.URL)
 		})
 		forBoth(t, c, nodes, func(t *testing.T, b *balancer) { steadily(t, b.caller(t, newConnections).create) })

@@ -72,7 +72,7 @@ func signInAt(issuer string) func(*cluster.Cluster, int) error {
 func startKeycloak(t *testing.T, port int) string {
 	ca, err := identity.NewCA("corp", time.Hour)
 	must(t, err)
-	cert, key, err := ca.Issue(identity.RoleBroker, "keycloak", []string{"127.0.0.1"}, time.Hour)
+	cert, key, err := ca.Issue(identity.RoleNode, "keycloak", []string{"127.0.0.1"}, time.Hour)
 	must(t, err)
 	dir := t.TempDir()
 	files := identity.Files{CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}

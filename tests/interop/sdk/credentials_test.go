@@ -84,7 +84,8 @@ func TestOnlyANodeGetsTheToken(t *testing.T) {
 		report := func(http.ResponseWriter, *http.Request, http.Handler) {
 			t.Error("the holder of a broker's certificate got a request")
 		}
-		d := l.start(t, addresses(startProxyAs(t, nodes.Layout().Broker(), report)))
+		broker := nodes.Layout().Broker() // Its ca.crt accepts it, as an authority from before 0.7 does.
+		d := l.start(t, addresses(startProxyAs(t, broker, report)), "DSV_CA="+broker+"/ca.crt")
 		d.send(request{Op: "create", Key: "K", Value: "v"})
 		if got := d.receive(); got.Error != "unavailable" || !strings.Contains(got.Detail, "broker") {
 			t.Errorf("the client answered %+v, want a refusal of the broker's certificate", got)
