@@ -281,6 +281,44 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 	})
 }
 
+// A node that starts alone cannot know what was revoked while it was off.
+func TestALoneNodeGivesARevokedTokenNothingAfterItsStart(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		ctx, p := context.Background(), simPath("K1")
+		w.put(0, p, "v")
+		thief, made := w.issue(auth.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"read", "list", "history"}})
+		w.administer(made)
+		admin, made := w.issue(auth.TokenRequest{Name: "y", Prefixes: []string{""}, Verbs: []string{"admin"}})
+		c := w.apiClient()
+		defer c.Close()
+		w.must(w.administerAsOperator(c, made))
+		time.Sleep(time.Second)
+		w.stopNode(4)
+		w.administer(auth.Revocation(thief.ID))
+		w.administer(auth.Revocation(admin.ID))
+		for i := range 4 {
+			w.stopNode(i)
+		}
+		w.cutLog()
+		w.start(4)
+		w.ready(4)
+
+		lone := w.nodes[4].get().Gateway()
+		s, err := lone.Auth.Authenticate(ctx, thief.Text())
+		w.must(err)
+		local := dsv.ReadOptions{Consistency: dsv.Local}
+		errs := map[string]error{"an admin's command": w.nodes[4].replica().Settings.VerifyAdmin(admin.ID, func([]byte) bool { return true })}
+		_, errs["a list"] = lone.Secrets.List(ctx, s, p.NS, dsv.ListOptions{Consistency: dsv.Local, Limit: 10})
+		_, errs["a history"] = lone.Secrets.History(ctx, s, p, local)
+		_, errs["a value"] = lone.Secrets.Get(ctx, s, p, local)
+		for what, err := range errs {
+			if dsv.KindOf(err) != dsv.KindUnavailable {
+				w.t.Errorf("%s: %v", what, err)
+			}
+		}
+	})
+}
+
 // The others may have gone on in a new log, and have revoked a token there.
 func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
 	long.Only(t)

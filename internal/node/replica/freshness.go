@@ -106,9 +106,14 @@ func (f *Freshness) passesBarrier(ctx context.Context, p *partitionState, confir
 // CheckIsolation returns an error if this node may have missed a revocation. It is for requests that no holder
 // authorizes. Once fewer than k-1 others have vouched for this node's settings for a minute, each call asks the log,
 // for a second at most.
-func (f *Freshness) CheckIsolation() error {
-	since := f.sync.view().isolatedSince
-	if since.IsZero() || time.Since(since) < isolatedAfter {
+func (f *Freshness) CheckIsolation() error { return f.checkIsolatedFor(isolatedAfter) }
+
+// checkIsolatedFor is CheckIsolation with another time than a minute. A node gets that time only once the log or its
+// peers have shown its settings to be current, since it may have been off for any time before its start.
+func (f *Freshness) checkIsolatedFor(grace time.Duration) error {
+	view := f.sync.view()
+	wasCurrent := view.wasVouchedFor || f.partitions.control.caughtUp.Load()
+	if wasCurrent && (view.isolatedSince.IsZero() || time.Since(view.isolatedSince) < grace) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(f.life.running, time.Second)
@@ -120,7 +125,7 @@ func (f *Freshness) CheckIsolation() error {
 		_, err = f.appender.Barrier(ctx, 0)
 	}
 	followsLog := err == nil && !f.partitions.anyLogClosed() && !f.partitions.control.stopped()
-	if followsLog && f.partitions.Applied(commitlog.Control) >= end-1 {
+	if followsLog && f.partitions.await(ctx, f.partitions.control, end-1) == nil {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, and reaches too few others to know that the "+

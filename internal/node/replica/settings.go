@@ -57,8 +57,8 @@ func (se *Settings) VerifyBackup(id string, signed func(key []byte) bool) error 
 }
 
 func (se *Settings) mayVerify() error {
-	// CheckIsolation comes first, because the tokens may be brought up to date while it waits.
-	if err := se.freshness.CheckIsolation(); err != nil {
+	// This comes first, because the tokens may be brought up to date while it waits.
+	if err := se.freshness.checkIsolatedFor(0); err != nil {
 		return err
 	}
 	return se.health.CanAuthenticate()

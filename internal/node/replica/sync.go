@@ -45,6 +45,7 @@ type peerView struct {
 	stuckBy        *health.Finding // the fault that keeps it stuck
 	// isolatedSince is since when fewer than k-1 others have vouched for this node's settings, or zero.
 	isolatedSince time.Time
+	wasVouchedFor bool // k-1 others have done so since this node's start
 
 	diskHangs  bool // this node's disk hangs
 	hangsAlone bool // and k others take writes
@@ -159,6 +160,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	if lists.Count(reports, vouches) < q.K-1 {
 		v.isolatedSince = cmp.Or(old.isolatedSince, time.Now())
 	}
+	v.wasVouchedFor = old.wasVouchedFor || v.isolatedSince.IsZero()
 	return v
 }
 
