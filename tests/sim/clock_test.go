@@ -157,6 +157,49 @@ func TestAClockJumpRefusesWhatWouldBeWrong(t *testing.T) {
 	})
 }
 
+// A broker that is behind would date versions, expiries and logouts in the past.
+func TestABrokerThatIsBehindDatesNothing(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, c := w.t.Context(), w.apiClient()
+		defer c.Close()
+		w.protect("safe")
+		endToEnd := w.endToEndClient(c)
+		defer endToEnd.Close()
+		key, leaked := core.Path("app", "K"), core.Path("app", "LEAKED")
+		w.put(0, key, "good")
+		w.put(0, leaked, "v")
+		time.Sleep(2 * time.Minute)
+		w.broker.AdvanceClock(-time.Hour)
+		before := time.Now().Add(-time.Second)
+
+		_, short := w.issue(reader("short", time.Hour))
+		logout, err := auth.LogoutSetting(auth.LogoutTarget{Issuer: "ci", Name: "bob"}, 0)
+		w.must(err)
+		errs := map[string]error{"a token with a life": w.administerAsOperator(c, short), "a logout": w.administerAsOperator(c, logout)}
+		_, errs["a write"] = c.Put(ctx, key, text("oops"), nil)
+		_, errs["a write, end to end"] = endToEnd.Put(ctx, core.Path("safe", "K"), text("v"), &client.WriteOptions{TTL: time.Minute})
+		for what, err := range errs {
+			if dsv.CodeOf(err) != dsv.CodeLogUnavailable || !strings.Contains(err.Error(), "clock is behind") {
+				w.t.Errorf("%s: %v", what, err)
+			}
+		}
+		if w.nodes[0].replica().Partitions.Tokens().Policy().LogoutOf("ci", "bob") == nil {
+			w.t.Error("the logout has not ended the logins")
+		}
+		_, err = c.Delete(ctx, leaked, nil)
+		w.must(err)
+		status, err := c.Status(ctx)
+		if err != nil || !slices.ContainsFunc(status.Findings, func(f dsv.Finding) bool { return f.ID == "clock-skew" }) {
+			w.t.Errorf("status has %+v: %v", status.Findings, err)
+		}
+
+		w.broker.CorrectClock()
+		w.put(0, key, "new")
+		w.wantValueAt(c, key, before, "good")
+		w.must(w.administerAsOperator(c, short))
+	})
+}
+
 // checkCommandsWhileAhead tries the commands that judge dates themselves. p was written during the jump.
 func (w *world) checkCommandsWhileAhead(c *client.Client, p dsv.Path) {
 	ctx := w.t.Context()

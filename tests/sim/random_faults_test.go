@@ -365,6 +365,9 @@ func aStep(rnd *rand.Rand) time.Duration {
 func (r *run) stepClock(rnd *rand.Rand) string {
 	d := aStep(rnd)
 	r.broker.AdvanceClock(d)
+	if d <= -time.Minute { // Writes wait for this.
+		r.after(30*time.Second, r.broker.CorrectClock)
+	}
 	if d > time.Minute {
 		r.after(aWhile(rnd), func() {
 			if !r.command && !r.healing {

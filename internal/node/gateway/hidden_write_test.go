@@ -160,6 +160,7 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 			}
 		}()
 		time.Sleep(2 * time.Minute)
+		c.Broker.CorrectClock() // Nodes refuse a clock that is behind, and one jump expires nothing.
 		for _, n := range c.Nodes {
 			n.Stop()
 			n.Start()

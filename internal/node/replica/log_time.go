@@ -2,11 +2,14 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/access/auth"
 	"github.com/dsvault/dsv/internal/access/control"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
@@ -24,6 +27,8 @@ const (
 	clockTolerance = 10 * time.Second
 	// appendTimeAge is how long the append time of a partition's newest record counts as its broker's present time.
 	appendTimeAge = time.Second
+	// lagReportTime is how long status reports that a broker's clock was found to be behind.
+	lagReportTime = 5 * time.Minute
 )
 
 // peerClockLead returns how far the median of all nodes' clocks is ahead of this node's clock. Of two middle values it
@@ -44,12 +49,14 @@ func peerClockLead(reports []*wire.Info) time.Duration {
 }
 
 // LogClock compares the log's time with the clocks of the nodes, and refuses requests whose result would be wrong
-// because the log's time is ahead.
+// because the log's time is ahead or behind.
 type LogClock struct {
 	db         *Database
 	partitions *Partitions
 	appender   *Appender
 	sync       *SyncMonitor
+
+	laggedAt atomic.Pointer[time.Time] // when a broker's clock was last found to be behind, or nil
 }
 
 // agreedNow returns the time that most nodes have, in microseconds. So a node with a wrong clock of its own does not
@@ -76,8 +83,46 @@ func (c *LogClock) refreshAppendTime(ctx context.Context, p dsv.Partition) {
 	_, _ = c.appender.Barrier(ctx, p)
 }
 
-// CheckWriteTime refuses a write to which the log's time would give a wrong expiry or outcome.
+// HasLagged reports whether this node has lately found a broker's clock to be behind.
+func (c *LogClock) HasLagged() bool {
+	at := c.laggedAt.Load()
+	return at != nil && time.Since(*at) < lagReportTime
+}
+
+// lagError notes that a broker has dated a record at appended, which was sent at the later time sent.
+func (c *LogClock) lagError(kind dsv.Kind, sent, appended int64, consequence string) error {
+	c.laggedAt.Store(new(time.Now()))
+	lag := time.UnixMicro(sent).Sub(time.UnixMicro(appended)).Round(time.Second)
+	// An end-to-end client needs equal responses from all holders, so only the log gets the number.
+	return &dsv.Error{Kind: kind, Code: dsv.CodeLogUnavailable, Err: fmt.Errorf("it is %v behind", lag),
+		Detail: "a broker's clock is behind those of the nodes, so " + consequence + ". Correct it, and try again: see docs/runbooks/clock-skew.md"}
+}
+
+// checkNotBehind refuses if the next record of a partition would be dated over a minute in the past. Nothing could
+// correct that date later. Only a new record tells a quiet partition from a slow clock, so a quiet one gets a barrier.
+// If that does not pass soon, the request goes on, and meets the log's fault itself.
+func (c *LogClock) checkNotBehind(ctx context.Context, p dsv.Partition, consequence string) error {
+	now := c.agreedNow()
+	if !meta.IsAhead(now, c.partitions.Head(p).AppendTime) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, clockCatchUpTimeout)
+	defer cancel()
+	_, err := c.appender.Barrier(ctx, p)
+	if appended := c.partitions.Head(p).AppendTime; err == nil && meta.IsAhead(now, appended) {
+		return c.lagError(dsv.KindUnavailable, now, appended, consequence)
+	}
+	return nil
+}
+
+// CheckWriteTime refuses a write to which the log's time would give a wrong date, expiry or outcome. Deletes and
+// destroys go on while a broker is behind.
 func (c *LogClock) CheckWriteTime(ctx context.Context, p *meta.Prepare) error {
+	if slices.ContainsFunc(p.Msg.GetOps(), meta.ObeysLimits) {
+		if err := c.checkNotBehind(ctx, p.Tx.Partition, "this write would get a wrong date"); err != nil {
+			return err
+		}
+	}
 	affectedKeyAt := func(t int64) (dsv.Key, error) {
 		return Read(c.db, func(tx store.Txn) (dsv.Key, error) { return p.KeyAffectedByClockLead(tx, c.agreedNow(), t) })
 	}
@@ -126,9 +171,19 @@ func (c *LogClock) checkSettingTime(ctx context.Context, s *metapb.Setting) erro
 	}
 	c.refreshAppendTime(ctx, commitlog.Control)
 	if !meta.IsAhead(c.partitions.Head(commitlog.Control).AppendTime, c.agreedNow()) {
-		return nil
+		return c.checkNotBehind(ctx, commitlog.Control, "this token would expire too early")
 	}
 	return request.ClockAheadError("this token would expire too late")
+}
+
+// checkLogoutTime returns an error if a logout that was sent at a time, and has been applied, is dated well before
+// that. It has ended the logins all the same, but refuses only the JWTs from before its date.
+func (c *LogClock) checkLogoutTime(s *metapb.Setting, sent int64) error {
+	appended := c.partitions.Head(commitlog.Control).AppendTime
+	if s.GetType() != auth.LogoutType || auth.IsAccessor(s.GetId()) || sent-appended < clockTolerance.Microseconds() {
+		return nil
+	}
+	return c.lagError(dsv.KindUnprocessable, sent, appended, "the logins have ended, but a recent JWT can still log in again")
 }
 
 // explainVoidSetting returns an error if a setting had no effect only because its author had expired by the broker's

@@ -88,6 +88,7 @@ func (se *Settings) PutSetting(
 	if err != nil {
 		return 0, false, err
 	}
+	var sentAt int64 // It stays 0 for a repetition.
 	if offset < 0 {
 		if err := se.clock.checkSettingTime(ctx, s); err != nil {
 			return 0, false, err
@@ -99,6 +100,7 @@ func (se *Settings) PutSetting(
 			}
 		}
 		var sent bool
+		sentAt = se.clock.agreedNow()
 		offset, sent, err = se.appender.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		if !sent {
 			return 0, false, LogError(err)
@@ -123,6 +125,9 @@ func (se *Settings) PutSetting(
 		return 0, false, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch,
 			"another change of the tokens or members came first, and nothing took effect. "+
 				"It is also possible that somebody is tampering with the log, so revoke any new token that you cannot use")
+	}
+	if err := se.clock.checkLogoutTime(s, sentAt); err != nil {
+		return 0, false, err
 	}
 	// The revision is lower than the offset suggests if another record had done the same.
 	revision = min(uint64(offset)+1, se.partitions.Tokens().Revision())

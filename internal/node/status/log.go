@@ -29,6 +29,9 @@ func (r *report) addLog(ctx context.Context, partitions []replica.PartitionStats
 		r.add(health.LogClockAhead.Newf("a broker has dated the log %v ahead of the nodes' clocks. If that exceeds a minute, "+
 			"the nodes refuse requests that depend on the time, such as expiries and rollbacks", lead.Round(time.Second)))
 	}
+	if r.Clock.HasLagged() {
+		r.add(health.ClockSkew.Newf("a broker's clock is behind those of the nodes, and requests have failed for that in the last minutes"))
+	}
 	if r.effort > fromMemory {
 		r.add(r.backlog(ctx, ends))
 	}

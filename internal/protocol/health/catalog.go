@@ -234,7 +234,7 @@ var (
 	HeavyWriters = define("heavy-writers", Warning, "runbooks/disk-full", noEffect)
 	// AuditFailing means that a member cannot write its audit log, and so gives readers no shards.
 	AuditFailing = define("audit-failing", Degraded, "operate/audit", noEffect)
-	// ClockSkew means that the clock of a member differs from that of this node.
+	// ClockSkew means that the clock of a member or a broker differs from that of this node.
 	ClockSkew = define("clock-skew", Warning, "runbooks/clock-skew", noEffect)
 	// KeeperDown means that a keeper does not answer, or holds no share.
 	KeeperDown = define("keeper-down", Degraded, "operate/keepers", noEffect)
