@@ -90,7 +90,7 @@ func TestChart(t *testing.T) {
 			[]string{"--job, now", "SSL_CERT_DIR, value: /etc/dsv-s3-ca", "mountPath: /etc/dsv-s3-ca", `secretName: "private-ca"`}},
 		{[]string{three, image, "--set=keeper.metrics.from[0].podSelector.matchLabels.app=prometheus",
 			"--set=node.env[0].name=A,node.env[0].value=b,node.serviceAccountAnnotations.role=arn"},
-			[]string{`METRICS_LISTEN, value: ":8411"`, "prod-keeper-metrics", `{"name":"A","value":"b"}`, `annotations: {"role":"arn"}`}},
+			[]string{`METRICS_LISTEN, value: ":8411"`, "prod-keeper-metrics", `{"name":"A","value":"b"}`, `"role":"arn"}`}},
 		{[]string{three, image, "--set=rotation.secret=passwords"},
 			[]string{"minAvailable: 6", "name: prod-rotate", `secretName: "passwords"`, `,https://prod-n3.dsv.svc:9400"`}},
 		{[]string{three, image, "--set=rotation.secret=passwords,rotation.gatewayTokenFile=audit,rotation.fingerprint=" + strings.Repeat("5e1f", 16)},
@@ -181,6 +181,24 @@ func TestChartPlacesKeepers(t *testing.T) {
 		if !maps.Equal(budgets, c.budgets) {
 			t.Errorf("%q: the budgets are %v, want %v", c.values, budgets, c.budgets)
 		}
+	}
+}
+
+// An old cluster.yaml, a rollback or an uninstall would otherwise stop nodes and keepers.
+func TestHelmDeletesNoMember(t *testing.T) {
+	needTools(t)
+	type object struct {
+		Kind     string
+		Metadata struct{ Labels, Annotations map[string]string }
+	}
+	kept := map[string]int{}
+	for _, o := range decodeAll[object](t, run(t, helmTemplate(sourceChart, clusterValues(t, fiveNodes), image))) {
+		if o.Metadata.Labels["dsv/id"] != "" && o.Metadata.Annotations["helm.sh/resource-policy"] == "keep" {
+			kept[o.Kind]++
+		}
+	}
+	if want := map[string]int{"StatefulSet": 8, "Service": 8, "ServiceAccount": 8}; !maps.Equal(kept, want) {
+		t.Errorf("Helm keeps %v, want %v", kept, want)
 	}
 }
 

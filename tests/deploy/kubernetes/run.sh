@@ -20,6 +20,7 @@ power_on 1 2 3 4 5
 as_the_page_says() { page "$1" >/dev/null && inside env PATH="$repo/bin:$PATH" bash -euc "$(page "$1")"; }
 chart_without_values() { helm upgrade --install prod dsv-*.tgz -f prod/cluster.yaml --set node.resources=null "$@" >/dev/null; }
 chart() { chart_without_values -f values.yaml "$@"; }
+uninstall() { helm uninstall prod --wait --cascade foreground && as_the_page_says "delete all members"; }
 # runs MACHINE ID... succeeds if the machine has exactly these nodes and keepers.
 runs() { [ "$(kubectl get pods -l app.kubernetes.io/name=dsv --field-selector "spec.nodeName=$1" -o 'jsonpath={.items[*].metadata.labels.dsv/id}')" = "${*:2}" ]; }
 pods() { kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount}{"\n"}{end}'; }
@@ -58,7 +59,7 @@ for folder in nodes/n2 keepers/k2; do
 	rm prod/$folder/new.key && kubectl delete secret "prod-${folder#*/}"
 done
 as_the_page_says "give Kubernetes the folders"
-helm uninstall prod --wait --cascade foreground
+uninstall
 
 step "on five machines"
 as_the_page_says "give each node a machine"
@@ -137,6 +138,8 @@ wait $command || { cat replace.log; false; }
 { chart 2>&1 || true; } | grep "has no node n2"
 sed -i s/n2/n6/ values.yaml
 chart
+kubectl get statefulset prod-n2
+as_the_page_says "delete a former member"
 within 60 eval '! kubectl get pod prod-n2-0'
 kubectl delete pod prod-k2-0
 within 60 runs machine-6 k2 n6
@@ -146,7 +149,7 @@ kubectl delete node machine-2
 step "all is lost but three backups"
 mkdir backup-n{1,3,4}
 for id in n1 n3 n4; do DSV_ADMIN_TOKEN_FILE=prod/admin.token dsvctl backup $id --out backup-$id --cluster prod/people/cluster.yaml; done
-helm uninstall prod --wait --cascade foreground
+uninstall
 kubectl delete pvc,secret --all
 kubectl delete namespace kafka
 mv prod lost && rm -r kafka

@@ -17,7 +17,10 @@ They have minAvailable, since maxUnavailable would not count a member that was s
 {{- range $keeper, $node := $v.keeper.beside }}
   {{- if $node }}{{ $sharing = append $sharing $keeper }}{{ end }}
 {{- end }}
-{{- $machines := sub (add (len $v.nodes) (len $v.keepers.targets)) (len $sharing) }}
+{{- $machines := list }}
+{{- range concat $v.nodes $v.keepers.targets }}
+  {{- if not (has .id $sharing) }}{{ $machines = append $machines .id }}{{ end }}
+{{- end }}
 ---
 # This budget has one pod of each machine: the nodes, and the keepers that have a machine of their own.
 apiVersion: policy/v1
@@ -26,12 +29,10 @@ metadata:
   name: {{ $v.cluster.name }}
   labels: {{ toJson $all }}
 spec:
-  minAvailable: {{ sub $machines $spare }}
+  minAvailable: {{ sub (len $machines) $spare }}
   selector:
     matchLabels: {{ toJson $all }}
-    {{- if $sharing }}
-    matchExpressions: [{key: dsv/id, operator: NotIn, values: {{ toJson $sharing }}}]
-    {{- end }}
+    matchExpressions: [{key: dsv/id, operator: In, values: {{ toJson $machines }}}] # a former member may still run
 {{- if $sharing }}
 ---
 # A keeper beside a node must be able to leave with it, or no drain of their machine would end.

@@ -3,6 +3,7 @@ Each node and each keeper has a StatefulSet of its own. The pods of one set woul
 configuration of three nodes gives every secret. One set would also reuse the name of a removed member.
 
 - The update strategy is OnDelete, because restarting all pods at once would drop all root keys from memory.
+- Helm and Argo CD never delete a member, because an old cluster.yaml or a rollback would take nodes and keepers away.
 - Each member has a Service with a stable address, because a node resolves its own name once and announces that address.
 - A label binds each member to a machine. Anti-affinity would let one machine get the keys of one member after another,
   and a kubelet cannot set a label under node-restriction.kubernetes.io. A keeper beside a node uses that node's label.
@@ -16,6 +17,7 @@ configuration of three nodes gives every secret. One set would also reuse the na
 {{- end }}
 {{- $cluster := $v.cluster.name }}
 {{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
+{{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
 {{- $metrics := default dict $v.keeper.metrics }}
 {{- $beside := default dict $v.keeper.beside }}
 {{- include "dsv.checkBeside" . }}
@@ -56,6 +58,7 @@ kind: Service
 metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
+  annotations: {{ toJson $keep }}
 spec:
   selector: {{ toJson $labels }}
   publishNotReadyAddresses: true # people and other nodes must reach a node that is sealed
@@ -72,9 +75,7 @@ kind: ServiceAccount # it has no rights; SPIRE tells the pods apart by it
 metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
-  {{- if and $isNode $v.node.serviceAccountAnnotations }}
-  annotations: {{ toJson $v.node.serviceAccountAnnotations }}
-  {{- end }}
+  annotations: {{ toJson (merge (dict) $keep (ternary (default dict $v.node.serviceAccountAnnotations) dict $isNode)) }}
 automountServiceAccountToken: false
 ---
 apiVersion: apps/v1
@@ -82,6 +83,7 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{ toJson $labels }}
+  annotations: {{ toJson $keep }}
 spec:
   serviceName: {{ $name }}
   replicas: 1
@@ -206,6 +208,13 @@ spec:
         {{- end }}
   {{- end }}
 {{- end }}
+{{- /* Helm goes by the annotation of the installed object, which the chart of 0.6 has not set. */}}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- $isMember := and (dig "labels" "dsv/id" "" .metadata) (eq (dig "labels" "app.kubernetes.io/instance" "" .metadata) $cluster) }}
+  {{- if and $isMember (not (hasKey $taken .metadata.name)) (not (dig "annotations" "helm.sh/resource-policy" "" .metadata)) }}
+    {{- fail (printf "cluster.yaml lacks %s, which Helm would delete. Give it the newest file, or delete that StatefulSet if the member has left" .metadata.name) }}
+  {{- end }}
+{{- end }}
 ---
 # For clients that know one address: the nodes that are ready, and whose certificates have this name.
 apiVersion: v1
@@ -223,6 +232,7 @@ kind: NetworkPolicy
 metadata:
   name: {{ $cluster }}
   labels: {{ toJson $all }}
+  annotations: {{ toJson $keep }}
 spec:
   podSelector:
     matchLabels: {{ toJson $all }}
