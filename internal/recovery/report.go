@@ -28,6 +28,9 @@ type Report struct {
 	Missing    int          `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool         `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
 
+	// BackupTime is the Header.Time of that backup, in microseconds.
+	BackupTime int64 `json:"backup_us,omitzero"`
+
 	// ReadToEnd lists the partitions that the node has read to the end of a closed log.
 	ReadToEnd []int `json:"ends"`
 	// Starts has the next offset and the snapshot's checksum of each partition, and last those of the control topic. A
@@ -122,6 +125,7 @@ func (s *Source) reportSummary(tx store.Txn, r *Report) error {
 	}
 	r.Generation = g.Number
 	r.Restored = g.Restored
+	r.BackupTime = g.BackupTime
 	if !g.Complete && !g.Restored {
 		return errors.New("this node has only a part of a state: it has begun to take the state of another log")
 	}

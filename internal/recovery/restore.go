@@ -47,7 +47,8 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 		return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: "+
 			"then delete its data directory, and put the backup there again: %w", path, err)
 	}
-	if err := state.SetGeneration(ctx, st, state.Generation{Number: h.Generation, Restored: true}, true); err != nil {
+	restored := state.Generation{Number: h.Generation, Restored: true, BackupTime: h.Time.UnixMicro()}
+	if err := state.SetGeneration(ctx, st, restored, true); err != nil {
 		return err
 	}
 	if err := state.DropBackupRows(ctx, st); err != nil { // An earlier attempt may have left some.

@@ -11,11 +11,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/lists"
 	"github.com/dsvault/dsv/internal/operator/backup"
 	"github.com/dsvault/dsv/internal/operator/rebuild"
 	"github.com/dsvault/dsv/internal/operator/rekey"
 	"github.com/dsvault/dsv/internal/operator/restore"
 	"github.com/dsvault/dsv/internal/operator/setup"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/tests/kit/long"
 )
 
 func (w *world) hasFinding(i int, id string) bool {
@@ -116,4 +119,86 @@ func TestTheRebuildOfARestoreCanBreakOff(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAPositionFromBeforeARestoreGuardsAWrite(t *testing.T) {
+	long.Only(t)
+	withTrimStory(t, func(s *trimStory) {
+		path := simPath("K1")
+		guardedPut := func() dsv.Op {
+			c, session, _ := s.session(0)
+			found, err := c.Secrets.Get(s.t.Context(), session, path, dsv.ReadOptions{})
+			s.must(err)
+			return dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("next")),
+				IfVersion: &found.Version, IfUnchangedSince: found.Position.String()}
+		}
+		s.puts("K1", "a")
+		s.files = s.backUpAll()
+		s.puts("K1", "lost")
+		late := guardedPut()
+		s.restore(s.files, func(*slot) {})
+		s.must(s.rebuildLog(io.Discard, s.trustingAll()))
+		s.restartFor(10 * time.Second)
+		s.puts("K1", "b")
+		if err := s.write(0, path.NS, late); dsv.CodeOf(err) != dsv.CodeVersionMismatch {
+			t.Errorf("a write that builds on the lost version 2: %v", err)
+		}
+		s.must(s.write(0, path.NS, guardedPut()))
+		s.wantValues("K1", "a", "b", "next")
+	})
+}
+
+// The machines still have data of the old cluster, or of a first attempt with other backups.
+func TestLeftoverDataDoesNotWinOverTheBackups(t *testing.T) {
+	long.Only(t)
+	withTrimStory(t, func(s *trimStory) {
+		wantRefusal := func(nodes string) {
+			t.Helper()
+			how := s.trustingAll()
+			how.Newest = true
+			err := s.rebuildLog(io.Discard, how)
+			if err == nil || !strings.Contains(err.Error(), "the data of "+nodes+" is not from the backups") {
+				t.Fatalf("with other data on %s: %v", nodes, err)
+			}
+		}
+		restartOn := func(i int, data, backupFile string) {
+			s.stopNode(i)
+			s.nodes[i].data = data
+			if backupFile != "" {
+				content, err := os.ReadFile(backupFile)
+				s.must(err)
+				s.must(os.WriteFile(filepath.Join(data, recovery.RestoreFile), content, 0o600))
+			}
+			s.start(i)
+			time.Sleep(10 * time.Second)
+		}
+		dataDirs := func() []string { return lists.Map(s.nodes[:3], func(n *slot) string { return n.data }) }
+
+		s.puts("K1", "a")
+		s.backUpNext()
+		earlier := filepath.Join(s.dir, "earlier")
+		s.must(os.Rename(s.files[0], earlier))
+		s.files = nil
+		s.puts("K1", "b")
+		for range 3 {
+			s.backUpNext()
+		}
+		s.do("K1", dsv.Op{Kind: dsv.OpPurge})
+		old := dataDirs()
+		s.restore(s.files, func(*slot) {})
+		restored := dataDirs()
+
+		for i, data := range old {
+			restartOn(i, data, "")
+		}
+		wantRefusal("n1, n2, n3")
+		for i, backupFile := range []string{earlier, "", ""} {
+			restartOn(i, restored[i], backupFile)
+		}
+		wantRefusal("n1")
+		restartOn(0, restored[0], s.files[0])
+		s.must(s.rebuildLog(io.Discard, s.trustingAll()))
+		s.restartFor(10 * time.Second)
+		s.wantValues("K1", "a", "b")
+	})
 }

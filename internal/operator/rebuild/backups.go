@@ -54,6 +54,28 @@ func (b *rebuild) errNoRestore() error {
 		"and the nodes that answer were started from backups. Start and unseal all nodes, and see docs/operate/restore.md#if-the-restore-is-refused")
 }
 
+// checkNoLeftovers refuses a restore while a node has other data than the backup that dsvctl restore has verified for
+// it, since that data could decide what is restored.
+func (b *rebuild) checkNoLeftovers(answered []*reported) error {
+	used, err := b.dir.UsedGeneration()
+	if err != nil || !b.restoring {
+		return err
+	}
+	leftovers := filter(answered, func(n *reported) bool {
+		if n.Restored {
+			return !b.dir.Layout().RestoreNoted(setup.BackupNote(n.ID, n.BackupTime))
+		}
+		_, read, _ := meta.ReadChain(n.Configs, b.clusterID())
+		tookLogOfEarlierRun := read.Generation < n.Generation && n.Generation <= used
+		return !tookLogOfEarlierRun
+	})
+	if len(leftovers) == 0 {
+		return nil
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, "the data of "+ids(leftovers)+" is not from the backups of this restore, so nothing was done. "+
+		"Move it to a safe place, and start each such node with its backup or empty: see docs/operate/restore.md#if-the-restore-is-refused")
+}
+
 // checkAllBackups refuses while a node that was to be restored has not reported its backup. Without that node, an older
 // backup might decide what is kept.
 func (b *rebuild) checkAllBackups(answered []*reported) error {

@@ -246,3 +246,20 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreTakesOnlyItsOwnBackups(t *testing.T) {
+	r := &rebuild{dir: &setup.Directory{Dir: t.TempDir()}, restoring: true}
+	setuptest.Must(t, os.WriteFile(r.dir.Layout().RestoreNotes(), []byte(setup.BackupNote("n1", 7)), 0o600))
+	refuses := func(report recovery.Report) bool {
+		return r.checkNoLeftovers([]*reported{{Client: recovery.Client{ID: "n1"}, Report: report}}) != nil
+	}
+	own, other := recovery.Report{Restored: true, BackupTime: 7}, recovery.Report{Restored: true, BackupTime: 8}
+	old, ahead := recovery.Report{}, recovery.Report{Generation: 1}
+	if refuses(own) || !refuses(other) || !refuses(old) || !refuses(ahead) {
+		t.Error("before the first log, only the noted backup may pass")
+	}
+	setuptest.Must(t, r.dir.SaveUsedGeneration(1))
+	if refuses(ahead) || !refuses(old) {
+		t.Error("afterwards, a store may also have taken the snapshots of that log")
+	}
+}

@@ -159,6 +159,9 @@ func (p *phases) detectRestore(ctx context.Context) (done bool, _ error) {
 		return false, dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of "+
 			"each node in this directory. Copy them back or leave it out: see docs/operate/restore.md#if-the-restore-is-refused")
 	}
+	if err := b.checkNoLeftovers(p.answered()); err != nil {
+		return false, err
+	}
 	if p.how.Lists() {
 		_, err := b.listTokens(ctx, p.nodes, p.how.Newest)
 		return true, err

@@ -263,7 +263,7 @@ func (d *ClusterDirectory) Rebuild(ctx context.Context, how rebuild.Options) err
 }
 
 // backupNote is the word by which the directory remembers a backup. A node deletes its backup once it has read it.
-func backupNote(b backupset.Backup) string { return "sha256:" + b.SHA256 }
+func backupNote(b backupset.Backup) string { return setup.BackupNote(b.Node, b.Time.UnixMicro()) }
 
 // writeRestoredNodes writes the cluster as the old custodians need it. Nodes without a backup never knew their keys.
 func (d *ClusterDirectory) writeRestoredNodes() error {

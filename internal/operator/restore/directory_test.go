@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/base/crypt"
@@ -104,9 +105,8 @@ func TestOpenRefusesTheOldDirectoryAndAnotherClustersKey(t *testing.T) {
 func TestARepeatedRestoreKnowsItsEarlierBackups(t *testing.T) {
 	_, o, key := newRestore(t)
 	byHand(t, o)
-	o.Backups[1].SHA256 = "newer"
+	o.Backups[1].Time = o.Backups[1].Time.Add(time.Second)
 	o.Backups[2].Node = "n4"
-	o.Backups[2].SHA256 = "sum-of-n4"
 	d, err := Open(o, key, io.Discard)
 	if err != nil {
 		t.Fatal(err)

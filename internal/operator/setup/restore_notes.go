@@ -19,7 +19,10 @@ import (
 // PracticeNote is the word by which dsvctl restore tells the rebuild of a practice. No node can have it as its id.
 const PracticeNote = "PRACTICE"
 
-// NoteRestore writes the notes of a restore. backups has a word that identifies the backup of each node that has one.
+// BackupNote returns the word by which the notes remember a node's backup with a time, in µs.
+func BackupNote(node dsv.NodeID, at int64) string { return fmt.Sprintf("%s@%d", node, at) }
+
+// NoteRestore writes the notes of a restore. backups has the BackupNote of each node that has a backup.
 // It also records that the log has had its first records, so that nobody writes those again.
 func (d *Directory) NoteRestore(backups map[dsv.NodeID]string, practice bool) error {
 	var notes []byte

@@ -13,12 +13,14 @@ type Generation struct {
 	Number   int  // The first log is 0.
 	Complete bool // It is false while the node installs the log's snapshots, and the store is unusable then.
 	Restored bool // The store has the rows of a backup, and waits for a rebuilt log.
+	// BackupTime is the time of that backup in µs, which tells it from the node's other backups.
+	BackupTime int64
 }
 
 const (
 	generationKey = "rg"
 
-	// The last byte of the row is one of these flags, or 0.
+	// The row has the number, one of these flags or 0, and then any BackupTime as a varint.
 	completeFlag = 'w'
 	restoredFlag = 'r'
 )
@@ -31,25 +33,30 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 		return Generation{}, err
 	case row == nil:
 		return Generation{Complete: true}, nil
-	case len(row) != 5:
+	case len(row) < 5:
+		return Generation{}, ErrRow
+	}
+	backupTime, size := binary.Varint(row[5:])
+	if 5+size != len(row) {
 		return Generation{}, ErrRow
 	}
 	return Generation{
-		Number:   int(binary.BigEndian.Uint32(row)),
-		Complete: row[4] == completeFlag,
-		Restored: row[4] == restoredFlag,
+		Number:     int(binary.BigEndian.Uint32(row)),
+		Complete:   row[4] == completeFlag,
+		Restored:   row[4] == restoredFlag,
+		BackupTime: backupTime,
 	}, nil
 }
 
 func (g Generation) encode() []byte {
-	var flag byte
+	row := binary.BigEndian.AppendUint32(nil, uint32(g.Number))
 	switch {
 	case g.Complete:
-		flag = completeFlag
+		return append(row, completeFlag)
 	case g.Restored:
-		flag = restoredFlag
+		return binary.AppendVarint(append(row, restoredFlag), g.BackupTime)
 	}
-	return append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), flag)
+	return append(row, 0)
 }
 
 // SetGeneration durably stores which log the store follows. With recheck, the store is treated as if it was not closed
