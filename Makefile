@@ -319,7 +319,7 @@ bench-peer: ## DSV and a real OpenBao in turn, as ratios (JDK 25, Maven, pip); B
 	tests/bench/peer/run.sh $(BENCHFLAGS)
 
 .PHONY: bench-scale
-bench-scale: ## rates and memory with up to a million secrets, an idle node, and dsvctl run (JDK 25, Maven)
+bench-scale: ## rates and memory with up to a million secrets, and an idle node (JDK 25, Maven)
 	go run ./tests/bench/peer -scale 100000,1000000 $(BENCHFLAGS)
 
 .PHONY: bench-start

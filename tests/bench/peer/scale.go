@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/bench/usage"
 )
 
@@ -14,13 +12,6 @@ import (
 // measurements write.
 func compareSizes(ctx context.Context, o options, systems []*system) error {
 	full := systems[0]
-	api, err := full.cluster.Client()
-	if err != nil {
-		return err
-	}
-	if err := timeRun(ctx, full, api); err != nil {
-		return err
-	}
 	for _, size := range o.scale {
 		start := time.Now()
 		if err := full.fill(ctx, size); err != nil {
@@ -35,33 +26,6 @@ func compareSizes(ctx context.Context, o options, systems []*system) error {
 			return err
 		}
 	}
-	return nil
-}
-
-// timeRun prints how long `dsvctl run -- env` takes from its start to the end of env.
-func timeRun(ctx context.Context, s *system, api *client.Client) error {
-	const secrets, runs = 50, 21
-	var keys []string
-	for i := range secrets {
-		keys = append(keys, fmt.Sprint("FROM_DSV_", i))
-	}
-	if err := storeBatch(ctx, api, "run", keys); err != nil {
-		return err
-	}
-	s.settle(10 * time.Second)
-	var times []float64
-	for range runs {
-		start := time.Now()
-		out, err := s.cluster.Ctl(ctx, "run", "-n", "secret/run", "--", "env").CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("dsvctl run: %w\n%s", err, out)
-		}
-		times = append(times, time.Since(start).Seconds()*1e3)
-		if got := bytes.Count(out, []byte("run/FROM_DSV_")); got != secrets {
-			return fmt.Errorf("dsvctl run passed %d of %d secrets", got, secrets)
-		}
-	}
-	fmt.Printf("dsvctl run with %d secrets: %.1f ms, the median of %d runs\n", secrets, median(times), runs)
 	return nil
 }
 
