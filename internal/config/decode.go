@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -39,8 +38,4 @@ func (f *Faults) Decode(root *yaml.Node, into any) {
 	for _, fault := range faults {
 		f.addAt(fault.Line, fault.Path, fault.Cause)
 	}
-}
-
-func join(path, key string) string {
-	return strings.TrimPrefix(path+"."+key, ".")
 }

@@ -85,7 +85,7 @@ func reference(t *testing.T) string {
 // visitKeys visits every key below v that is not a block or a list of blocks.
 func visitKeys(v reflect.Value, path string, visit func(path string, owner reflect.Type, k yamlfile.Key, v reflect.Value)) {
 	for _, k := range yamlfile.KeysOf(v.Type()) {
-		keyPath := join(path, k.Name)
+		keyPath := strings.TrimPrefix(path+"."+k.Name, ".")
 		value := v.FieldByIndex(k.Field.Index)
 		switch {
 		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
