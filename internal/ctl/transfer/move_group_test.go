@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/ctl/migrate"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/kit/long"
 )
 
@@ -109,6 +110,29 @@ func (t moves) listedHistories() {
 		if !reflect.DeepEqual(history, wantHistory) || metadata != wantMetadata || !sameErrors || wantErr == nil && requests.Load() > 0 {
 			t.Errorf("%s after %d requests: %+v, %+v, %v, %v", p, requests.Load(), history, metadata, historyErr, metadataErr)
 		}
+	}
+}
+
+// A page ends once its histories are large, and the next one goes on from there.
+func (t moves) largeHistories() {
+	const secrets = 20
+	_, in := t.namespace(0)
+	version := dsv.ImportedVersion{Version: 1, Last: true}
+	for i := range int64(meta.MaxIntervals) {
+		version.Intervals = append(version.Intervals, dsv.Interval{From: dsv.TimeOf(2*i + 1), To: dsv.TimeOf(2*i + 2)})
+	}
+	for i := range secrets {
+		t.must(t.c.ImportHistory(t.Context(), nth(in, i), []dsv.Op{{Value: dsv.SecretOf([]byte("v")), Import: &version}}))
+	}
+	o := dsv.ListOptions{History: true, Deleted: true, Limit: dsv.MaxList}
+	first, err := t.c.List(t.Context(), in.NS, &o)
+	t.must(nil, err)
+	o.After = first.Next
+	second, err := t.c.List(t.Context(), in.NS, &o)
+	t.must(nil, err)
+	all := slices.Concat(first.Names, second.Names)
+	if first.Next == "" || len(all) != secrets || slices.ContainsFunc(all, func(n dsv.Name) bool { return n.History == nil }) {
+		t.Errorf("the pages have %d and %d names", len(first.Names), len(second.Names))
 	}
 }
 

@@ -72,6 +72,7 @@ func TestMovesAndRemovals(t *testing.T) {
 		"group after a write":  moves.groupWithAWriteAfterThePlan,
 		"removals in batches":  moves.removalsInBatches,
 		"listed histories":     moves.listedHistories,
+		"large histories":      moves.largeHistories,
 		"surveys":              moves.surveys,
 	} {
 		t.Run(name, func(t *testing.T) { test(moves{t, m.c, auth.CallerWith(me.Rules)}) })
