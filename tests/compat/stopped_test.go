@@ -9,11 +9,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/tests/compat/release"
-	"github.com/dsvault/dsv/tests/kit/cluster"
 )
 
-// TestStoppedUpgrade follows docs/operate/upgrade-older.md. The old keepers hand the root keys to the tree's nodes, so
-// no key custodian is needed. TestData stops the keepers too.
+// TestStoppedUpgrade follows docs/operate/upgrade-older.md, with all that a release can store. The old keepers hand the
+// root keys to the tree's nodes, so no key custodian is needed. TestData stops the keepers too.
 func TestStoppedUpgrade(t *testing.T) {
 	release.Require(t)
 	t.Parallel()
@@ -24,14 +23,15 @@ func TestStoppedUpgrade(t *testing.T) {
 		t.Run(r.Name, func(t *testing.T) {
 			t.Parallel()
 			bin := release.Tree.Bin(t)
-			old := &oldCluster{bin: r.Bin(t)}
-			old.Cluster, old.site = startCluster(t, cluster.Options{Bin: old.bin})
+			old := startOldCluster(t, r, "")
 			s := old.site
-			written := writeSample(t, s, old.bin, "first")
-			old.settle(t)
+			s.mustCtl(t, old.bin, "unseal", old.Layout().CustodianKey(custodians[0]), "--check")
 
-			old.restartNodes(t, bin)
-			written.check(t, s, s.content(t))
+			// Until the level is raised, the old programs can take over again.
+			for _, programs := range []string{bin, old.bin, bin} {
+				old.restartNodes(t, programs)
+				expectContent(t, s, old.content, old.samples...)
+			}
 			_, err := s.ctl(t, bin, "value", "secret", "put", "first:EARLY", "-")
 			refused := err != nil && strings.Contains(err.Error(), "dsvctl log upgrade")
 			if refused == r.HasLevel7() {
@@ -42,20 +42,28 @@ func TestStoppedUpgrade(t *testing.T) {
 			}
 			s.mustCtl(t, bin, "token", "revoke", tokenID(t, s, "first-active"))
 			eventually(t, func() error {
-				if err := written.read(t, s, written.activeToken); dsv.KindOf(err) != dsv.KindUnauthenticated {
+				first := old.samples[0]
+				if err := first.read(t, s, first.activeToken); dsv.KindOf(err) != dsv.KindUnauthenticated {
 					return fmt.Errorf("a token that was revoked at level %d gets: %w", r.Level, err)
 				}
 				return nil
 			})
 
-			s.upgradeLog(t, s.lay.OperatorKey(1))
-			written = writeSample(t, s, bin, "second")
 			want := s.content(t)
+			s.upgradeLog(t, s.lay.OperatorKey(1))
+			old.settle(t)
+			expectContent(t, s, want, old.samples[1])
+			for i := range old.backups {
+				old.continueBackups(t, i)
+			}
+
+			s.mustCtl(t, bin, "secret", "generate", "first:LATE")
+			want = s.content(t)
 			for i := range old.Keepers() {
 				old.restartKeeper(t, i, bin)
 			}
 			old.restartNodes(t, bin) // Now only the new keepers have the root keys.
-			expectContent(t, s, want, written)
+			expectContent(t, s, want, old.samples[1])
 		})
 	}
 }
