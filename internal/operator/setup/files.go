@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 
+	"go.yaml.in/yaml/v4"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/crypt"
 	"github.com/dsvault/dsv/internal/base/textfile"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keys/identity"
@@ -83,7 +86,11 @@ func (d *Directory) WriteNodeFolder(n Node) error {
 	var c config.Config // without defaults, so that the file has only what the topology says
 	d.Topology.configure(&c, n)
 	head := "# Node " + string(n.ID) + " of " + d.Topology.Cluster.Name + ". Every key is explained in docs/reference/configuration.md.\n"
-	return d.WriteYAML(path, head, c)
+	text := append([]byte(head), crypt.Must(yaml.Marshal(c))...)
+	if shared := d.sharedSettings(); len(shared) > 0 {
+		text = append(text, crypt.Must(yaml.Marshal(shared))...)
+	}
+	return d.write(path, text, 0o600)
 }
 
 // copyKey copies a shared key to a node's folder. It refuses a folder with another key.
