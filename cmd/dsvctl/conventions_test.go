@@ -32,7 +32,7 @@ var undoable = map[string]string{
 	"role update": "another update undoes it", "rotate init": "it only prints statements", "restore": "it overwrites no data",
 	"context add": "context delete undoes it", "context delete": "context add undoes it", "setup": "--forget undoes it",
 	"role create": "a delete undoes it", "issuer create": "a delete undoes it", "binding create": "a delete undoes it",
-	"issuer update": "another update undoes it", "binding update": "another update undoes it", "token create": "token revoke undoes it",
+	"issuer update": "another update undoes it", "token create": "token revoke undoes it",
 	"certs renew": "handing out ca.crt ends the lock-out about which it asks", "certs push": "as for certs renew",
 	"token revoke": "it must not fail in a leak", "binding delete": "it must not fail in a leak",
 }

@@ -3,6 +3,8 @@ package accesscmd
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,6 +59,19 @@ func noteAdmittedJobs(a *cmdutil.App, binding policyfile.Ref, jobs string) {
 	if jobs != "" {
 		a.Note("note: the %v admits %s", binding, jobs)
 	}
+}
+
+// confirmLostClaims asks before an update of a binding stops checking a claim. A forgotten flag would admit more callers,
+// and no later update takes back what they have read.
+func confirmLostClaims(q *cmdutil.Question, last, next policyfile.Item) error {
+	before, _ := last.Value.(dsv.Binding)
+	after, _ := next.Value.(dsv.Binding)
+	lost := slices.DeleteFunc(slices.Sorted(maps.Keys(before.Claims)), func(claim string) bool { return len(after.Claims[claim]) > 0 })
+	if len(lost) == 0 || last.IsTemporary() { // The nodes refuse any update of a temporary one.
+		return nil
+	}
+	return q.Ask(last.Path, "an update replaces all claims, so the %v would no longer check %s. Repeat their flags, or confirm that this is meant",
+		last.Ref, strings.Join(lost, ", "))
 }
 
 type bindingFlags struct {

@@ -118,6 +118,9 @@ func (n policyKind) put(a *cmdutil.App, cmd *cobra.Command) *cobra.Command {
 		if err := confirmLostRules(&q, change); err != nil {
 			return err
 		}
+		if err := confirmLostClaims(&q, last, item); err != nil {
+			return err
+		}
 		return applyChanges(cmd.Context(), a, c, change)
 	})
 }
