@@ -37,8 +37,10 @@ func (in *remoteInstall) updates() bool { return len(in.packageFiles) > 0 || in.
 // checkUpdateFlags refuses --package, --restart and --dry-run where they have no meaning.
 func (in *remoteInstall) checkUpdateFlags() error {
 	switch {
-	case in.dryRun && (!in.updates() || in.formatBroker):
-		return cmdutil.Usage("--dry-run shows the plan of --package or --restart, and not that of --format-broker")
+	case in.dryRun && in.formatBroker:
+		return cmdutil.Usage("--dry-run cannot show the plan of --format-broker")
+	case in.dryRun && !in.updates():
+		return cmdutil.Usage("--dry-run shows the plan of --package or --restart: give one of them")
 	case !in.updates():
 	case in.dir == "":
 		return cmdutil.Usage("--dir is missing: --package and --restart work on the machines of a cluster directory")

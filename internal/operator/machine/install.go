@@ -145,7 +145,8 @@ func (m *Machine) plan(b *bundle.Bundle, replace []string) ([]*change, error) {
 	}
 	if len(replace) == 0 {
 		slices.Sort(words)
-		return nil, refusal("the bundle differs from %s. Add --replace %s to take the bundle's, or --replace %s to keep these",
+		return nil, refusal("the bundle differs from %s, and these are the newer ones if it comes from an old copy of the cluster directory. "+
+			"Add --replace %s to take the bundle's, or --replace %s to keep these",
 			strings.Join(differing, ", "), strings.Join(slices.Compact(words), ","), ReplaceNone)
 	}
 	return changes, checkReplace(changes, replace)
