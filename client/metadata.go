@@ -50,7 +50,8 @@ func (c *Client) DeleteVersions(ctx context.Context, p dsv.Path, versions []uint
 	return c.flagVersions(ctx, "delete", p, versions, o)
 }
 
-// UndeleteVersions undoes DeleteVersions or an expiry. On the live version, it can set another expiry.
+// UndeleteVersions undoes DeleteVersions. With another expiry in o, it also brings back an expired version, or extends the
+// live one.
 func (c *Client) UndeleteVersions(ctx context.Context, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
 	return c.flagVersions(ctx, "undelete", p, versions, o)
 }

@@ -131,7 +131,7 @@ func (c *Client) Delete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.W
 	return c.doWrite(ctx, c.newSecretWrite("delete", http.MethodDelete, p, "", o))
 }
 
-// Undelete brings the last version back.
+// Undelete brings the last version back. If that has expired, o must give it another expiry, unless a limit does.
 func (c *Client) Undelete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
 	if c.EndToEnd() {
 		return c.writeAtHolders(ctx, "undelete", p, o.addTo(dsv.Op{Kind: dsv.OpUndelete}), o)

@@ -99,7 +99,7 @@ func (t syncs) eachChange() {
 		}
 		t.follows(name, from, to, Sync{Prune: removes || name == "trim"})
 		if name == "expire" || name == "delete" {
-			t.must(t.c.Undelete(t.Context(), from, nil))
+			t.must(t.c.Undelete(t.Context(), from, &client.WriteOptions{TTL: time.Hour}))
 		}
 		t.must(nil, t.put(from, "later", nil))
 		t.follows(name+", then put", from, to, Sync{Verify: true, Prune: name == "trim"})
