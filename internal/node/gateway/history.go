@@ -151,20 +151,6 @@ func collectAuthors(authors map[string]string, v dsv.Version) {
 	delete(authors, "")
 }
 
-// resolveAuthorNames sets the value of each author in the map to the name of the author's token or login.
-func (sec *Secrets) resolveAuthorNames(p dsv.Partition, authors map[string]string) error {
-	return sec.db.View(func(tx store.Txn) error {
-		for author := range authors {
-			name, err := authorName(tx, p, author)
-			if err != nil {
-				return err
-			}
-			authors[author] = name
-		}
-		return nil
-	})
-}
-
 func authorName(tx store.Txn, p dsv.Partition, author string) (string, error) {
 	if strings.HasPrefix(author, auth.LoginPrefix) {
 		return meta.CallerName(tx, p, author)
