@@ -8,7 +8,7 @@ import (
 
 // Release is the number of this release, as a semantic version. The packages take it from this line, and
 // TestReleaseNumbersAgree names the files that repeat it.
-const Release = "0.7.0-dev"
+const Release = "0.7.0"
 
 // Build returns Release, and the commit as build metadata if it is known: "1.2.0+0123456789ab".
 func Build() string {
