@@ -55,17 +55,18 @@ const (
 	PlainValues   Rule = 8 // A mount may have plain_values.
 	Replicas      Rule = 8 // A pass names its replica.
 
-	Audience     Rule = 9 // A cluster may have its own audience, and no binding that of another cluster.
-	Events       Rule = 9 // A binding admits only those events of GitHub that insiders trigger, or that it names.
-	Renew        Rule = 9 // There is RENEW, the result of a KEEP has its version's dates, and a batch compares its values.
-	GroupedBatch Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
-	Inherits     Rule = 9 // A namespace may record the layers that it inherits from.
-	ChildScope   Rule = 9 // A child token may be narrowed to a namespace.
-	Temporary    Rule = 9 // A binding may be temporary, and a pass may name groups.
-	LongFolds    Rule = 9 // The audit log counts the repeated reads of a busy caller by the day or the week.
-	AuditBackups Rule = 9 // A backup has the node's audit log.
-	SharedRows   Rule = 9 // Transactions that a holder stages together share a row of its store.
-	History      Rule = 9 // Each setting and CONFIG that takes effect leaves a row in the history of access.
-	SafeReads    Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
-	BatchedMoves Rule = 9 // A transaction may have several purges that record moves.
+	Audience      Rule = 9 // A cluster may have its own audience, and no binding that of another cluster.
+	Events        Rule = 9 // A binding admits only those events of GitHub that insiders trigger, or that it names.
+	VerifiedEmail Rule = 9 // No binding goes by an email address that a JWT marks as unverified.
+	Renew         Rule = 9 // There is RENEW, the result of a KEEP has its version's dates, and a batch compares its values.
+	GroupedBatch  Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
+	Inherits      Rule = 9 // A namespace may record the layers that it inherits from.
+	ChildScope    Rule = 9 // A child token may be narrowed to a namespace.
+	Temporary     Rule = 9 // A binding may be temporary, and a pass may name groups.
+	LongFolds     Rule = 9 // The audit log counts the repeated reads of a busy caller by the day or the week.
+	AuditBackups  Rule = 9 // A backup has the node's audit log.
+	SharedRows    Rule = 9 // Transactions that a holder stages together share a row of its store.
+	History       Rule = 9 // Each setting and CONFIG that takes effect leaves a row in the history of access.
+	SafeReads     Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
+	BatchedMoves  Rule = 9 // A transaction may have several purges that record moves.
 )

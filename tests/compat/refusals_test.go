@@ -32,6 +32,9 @@ func TestUpgradeListsWhatItWouldRefuse(t *testing.T) {
 	ctl(before, "issuer create github --keys-file "+keysFile(t))
 	ctl(before, "binding create github/any --role shop --repository acme/shop --branch main")
 	ctl(before, "binding create github/harmless --role shop --repository acme/shop --claim event_name=push")
+	ctl(before, "issuer create sso --url https://sso.example --keys-file "+keysFile(t))
+	ctl(before, "binding create sso/staff --role shop --audience web --group staff --name-claim email")
+	ctl(before, "binding create sso/harmless --role shop --audience web --email bea@example.com")
 	ctl(before, "token create part --prefix harmless --verb list,observe --out "+s.lay.Dir+"/part.token")
 	for i := range c.Nodes() {
 		must(t, c.Node(i).Stop())
@@ -54,7 +57,7 @@ func TestUpgradeListsWhatItWouldRefuse(t *testing.T) {
 			return nil
 		})
 	}
-	stops(nil, "  old:EXPIRED\n", "  loaders:LD_PRELOAD\n", "  github/any\n", "nothing was done")
+	stops(nil, "  old:EXPIRED\n", "  loaders:LD_PRELOAD\n", "  github/any\n", "  sso/staff\n", "nothing was done")
 
 	must(t, os.Rename(s.lay.Token(), s.lay.Token()+".away"))
 	stops([]string{"DSV_TOKEN_FILE="}, "cannot be listed")

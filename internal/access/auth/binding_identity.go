@@ -75,7 +75,7 @@ func IsGroupClaim(claim string) bool {
 }
 
 func requiresVerifiedEmail(c Condition) bool {
-	return c.Claim == "email_verified" && slices.Equal(c.Values, []string{"true"})
+	return c.Claim == EmailVerifiedClaim && slices.Equal(c.Values, []string{"true"})
 }
 
 // matchesOneOwner reports whether all values that match a pattern belong to one owner, such as a GitHub organization.

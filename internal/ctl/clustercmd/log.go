@@ -64,7 +64,7 @@ then cannot go back to an older package dsv-kafka either.`,
 		Args:    cmdutil.Args(0, 0),
 	}, func(ctx context.Context, r *setup.Directory, key ed25519.PrivateKey, _ []string) error {
 		confirm := func(level format.Level) error {
-			if !level.Has(format.Events) || !level.Has(format.SafeReads) {
+			if !level.Has(format.SafeReads) {
 				if err := checkRefusals(ctx, a, r, upgrading.IsWaived()); err != nil {
 					return err
 				}

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/operator/setup"
 )
 
-// checkRefusals lists what the nodes of a cluster would begin to refuse under format.Events and format.SafeReads. Unless isMeant is set, it
+// checkRefusals lists what the nodes of a cluster would begin to refuse at the level of format.SafeReads. Unless isMeant is set, it
 // returns an error if there is any, or if it cannot look.
 func checkRefusals(ctx context.Context, a *cmdutil.App, r *setup.Directory, isMeant bool) error {
 	var lines []string
@@ -70,6 +70,10 @@ func findRefusals(ctx context.Context, c *client.Client) ([]string, error) {
 		return s.Path.String(), !s.Deleted && dotenv.MayBecomeLoader(s.Key) && !dotenv.AllowsLoader(s.Labels)
 	})
 	namesakes := lists.FilterMap(stored, func(s migrate.Listed) (string, bool) { return s.Path.String(), dsv.Unescape(s.Key) == "@all" })
+	byEmail := lists.FilterMap(items, func(item policyfile.Item) (string, bool) {
+		b, _ := item.Value.(dsv.Binding)
+		return item.Path, auth.TrustsAnyEmail(b) && !item.Orphan && !item.IsTemporary()
+	})
 	return slices.Concat(
 		section("@all would refuse the namespaces of these expired secrets. Renew or delete them:", expired),
 		section("@all would refuse the namespaces of these loader variables. Delete them, or give them the label "+
@@ -77,6 +81,8 @@ func findRefusals(ctx context.Context, c *client.Client) ([]string, error) {
 		section("@all would refuse the namespaces of these secrets, which have its name. Move or purge them:", namesakes),
 		section("These bindings would refuse the events of GitHub that strangers can trigger. If a job needs one, "+
 			"list all events of the binding with --claim event_name=EVENT:", policyfile.GitHubBindingsWithoutEvents(items)),
+		section("These bindings would refuse people whose email address the provider marks as unverified. "+
+			"Verify the addresses there, or use another claim:", byEmail),
 	), nil
 }
 

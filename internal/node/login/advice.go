@@ -23,7 +23,7 @@ func adviceFor(binding *auth.Binding, e *auth.ClaimError, t *jwt.Token) string {
 		return "the claim is nested in the JWT, so the binding must name it " + pointer
 	case missing && t.Text("_claim_names", e.Claim) != "":
 		return "the issuer has left out a list that is too long: have it send only the entries that the application needs"
-	case e.Claim == "email_verified":
+	case e.Claim == auth.EmailVerifiedClaim:
 		return "verify the address at the issuer. If the issuer never marks addresses as verified, " +
 			"the binding must use --group or --subject in place of --email"
 	case missing && (e.Claim == "groups" || e.Claim == "email"):

@@ -60,6 +60,13 @@ func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding
 				"if the job may have these secrets, an administrator lists all events of the binding beside its other flags, "+
 				"as in --claim %[3]s=push --claim %[3]s=%.64[2]s", binding.Path(), event, auth.EventClaim),
 		})
+	} else if binding.RefusesEmail(t.Claims, level) {
+		v.faults = append(v.faults, dsv.Fault{
+			Name: auth.EmailVerifiedClaim,
+			Code: dsv.ReasonClaim,
+			Detail: fmt.Sprintf("binding %s: it goes by your email address, and the JWT's claim %s is false; verify the address at the issuer, "+
+				"or have an administrator use another claim in the binding", binding.Path(), auth.EmailVerifiedClaim),
+		})
 	}
 	if v.values, err = binding.Values(t.Claims); err != nil {
 		v.faults = append(v.faults, mismatch(binding, err, t))
