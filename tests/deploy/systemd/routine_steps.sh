@@ -91,7 +91,8 @@ survive_bad_package() {
 	refused 'node n1 on vault1 has exited after its restart' dsvctl install --dir prod --package bad.deb
 	cat refusal
 	grep -q 'no-such-flag' refusal
-	refused 'dsvnode.service is' dsvctl install --dir prod --package bad.deb --timeout 5s
+	# The doctor may not name the unit, since systemd calls it active for a moment after each start.
+	refused 'nothing was changed: the cluster is DEGRADED' dsvctl install --dir prod --package bad.deb --timeout 5s
 	restarts 'vault1 dsvnode vault1 dsvkeeper' dsvctl install --dir prod --package dsv.deb
 	have_version dsv.deb
 }
