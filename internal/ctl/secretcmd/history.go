@@ -61,8 +61,12 @@ This needs the list and history rights, and reads no value.`,
 			}
 			output.Row(w, "VERSION", "STATE", "VALID FROM", "VALID TO", "SIZE", "AUTHOR")
 			for _, v := range h.Versions {
+				size := "<=" + strconv.Itoa(v.PaddedSize)
+				if v.PaddedSize == 0 { // It was destroyed before it was imported or moved.
+					size = "-"
+				}
 				for i, iv := range v.Intervals {
-					output.Row(w, strconv.FormatUint(v.Version, 10), v.State, iv.From.String(), cmp.Or(iv.To.String(), "-"), "<="+strconv.Itoa(v.PaddedSize), by("", v.Author))
+					output.Row(w, strconv.FormatUint(v.Version, 10), v.State, iv.From.String(), cmp.Or(iv.To.String(), "-"), size, by("", v.Author))
 					for _, event := range []string{by("undeleted by ", iv.UndeletedBy), by("deleted by ", iv.DeletedBy)} {
 						if event != "" {
 							output.Row(w, "", "", "", "", "", event)
