@@ -148,8 +148,9 @@ func TestARestoreIsReported(t *testing.T) {
 		w.ctl(t, 0, "backup", node, "--out", filepath.Join(dir, node), "--cluster", w.Layout().CustodianCluster())
 	}
 	restored := w.restore(t, crypt.Must(filepath.Glob(dir+"/*/*.dsvbackup")))
-	has(t, restored.ctl(t, 6, "audit", "exposed", "leaked", "--current"), "!by this caller is recorded", "WARNING: reads are known only since",
-		"records of n1 are missing until .* restored", "records of n5 are missing until")
+	// The backups have the read, and nothing has the time between them and the restore.
+	has(t, restored.ctl(t, 6, "audit", "exposed", "leaked", "--current"), "app:K0 1 current", "WARNING: reads are known only since",
+		"records of n1 are missing from .* restored", "records of n5 are missing .*until")
 	has(t, restored.ctl(t, 6, "audit", "readers", "app:K0"), "WARNING: reads are known only since")
 	has(t, restored.ctl(t, 6, "audit", "unused"), "WARNING: reads are known only since")
 }
