@@ -229,6 +229,7 @@ func TestTogether(t *testing.T) {
 		refused(func() { files = append(files, s.backUp("n2", "a")) })
 		if _, ok := s.storage.(bucket); ok {
 			s.Out += "-other" // a bucket is one place
+			files = nil
 		}
 		refused(func() {})
 		s.backUp("n2", "b")
