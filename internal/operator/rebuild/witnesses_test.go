@@ -350,7 +350,9 @@ func TestNewLogLostBeforeMostFollow(t *testing.T) {
 		for _, n := range all {
 			n.Start()
 		}
-		a.Eventually(time.Minute, func() error { _, err := all[4].Put(core.Path("app", "NEW"), "v"); return err })
+		for _, n := range all { // Writes work before every node serves, and the read may need the last one's shard.
+			a.Eventually(time.Minute, func() error { _, err := n.Put(core.Path("app", "NEW"), string(n.ID)); return err })
+		}
 		if got := a.read(0, core.Path("app", "K5")); got != "v" {
 			t.Error(got)
 		}
