@@ -22,9 +22,8 @@ func TrustsAnyEmail(b dsv.Binding) bool {
 	return slices.ContainsFunc(used, isEmail) && !requiresVerifiedEmail(Condition{Claim: EmailVerifiedClaim, Values: b.Claims[EmailVerifiedClaim]})
 }
 
-// RefusesEmail reports whether the binding would go by an address that a JWT marks as unverified. A JWT without a mark
-// passes, since some providers never send one.
+// RefusesEmail reports whether the binding would go by an address that a JWT does not mark as verified.
 func (b *Binding) RefusesEmail(claims map[string]any, level format.Level) bool {
-	isUnverified := slices.Contains(ClaimValues(claims, EmailVerifiedClaim), "false")
-	return isUnverified && level.Has(format.VerifiedEmail) && TrustsAnyEmail(b.Describe(new(Policy)))
+	isVerified := slices.Equal(ClaimValues(claims, EmailVerifiedClaim), []string{"true"})
+	return !isVerified && level.Has(format.VerifiedEmail) && TrustsAnyEmail(b.Describe(new(Policy)))
 }

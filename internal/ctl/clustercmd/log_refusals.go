@@ -81,7 +81,7 @@ func findRefusals(ctx context.Context, c *client.Client) ([]string, error) {
 		section("@all would refuse the namespaces of these secrets, which have its name. Move or purge them:", namesakes),
 		section("These bindings would refuse the events of GitHub that strangers can trigger. If a job needs one, "+
 			"list all events of the binding with --claim event_name=EVENT:", policyfile.GitHubBindingsWithoutEvents(items)),
-		section("These bindings would refuse people whose email address the provider marks as unverified. "+
+		section("These bindings would refuse people whose email address the provider does not mark as verified. "+
 			"Verify the addresses there, or use another claim:", byEmail),
 	), nil
 }

@@ -64,8 +64,8 @@ func checkClaims(policy *auth.Policy, issuer *auth.Issuer, binding *auth.Binding
 		v.faults = append(v.faults, dsv.Fault{
 			Name: auth.EmailVerifiedClaim,
 			Code: dsv.ReasonClaim,
-			Detail: fmt.Sprintf("binding %s: it goes by your email address, and the JWT's claim %s is false; verify the address at the issuer, "+
-				"or have an administrator use another claim in the binding", binding.Path(), auth.EmailVerifiedClaim),
+			Detail: fmt.Sprintf("binding %s: it goes by your email address, and the JWT's claim %s is missing or not true; "+
+				"verify the address at the issuer, or have an administrator use another claim in the binding", binding.Path(), auth.EmailVerifiedClaim),
 		})
 	}
 	if v.values, err = binding.Values(t.Claims); err != nil {

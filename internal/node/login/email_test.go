@@ -27,8 +27,10 @@ func TestNoBindingGoesByAnUnverifiedAddress(t *testing.T) {
 				{"named", false, refusal},
 				{"named", "false", refusal},
 				{"bound", false, refusal},
+				{"named", nil, refusal},
 				{"named", true, ""},
-				{"named", nil, ""},
+				{"named", "true", ""},
+				{"plain", nil, ""},
 				{"plain", false, ""},
 			} {
 				claims := person("7", tt.binding).With(issuer.Claims{"email": "bea@example.com", auth.EmailVerifiedClaim: tt.verified})

@@ -123,7 +123,7 @@ func TestBindingsThatCannotAddUpAreNamed(t *testing.T) {
 			w.set(auth.BindingSetting(b))
 			groups = append(groups, b.Name)
 		}
-		long := issuer.Claims{"long": strings.Repeat("x", 63), "email": "bea@example.com"}
+		long := issuer.Claims{"long": strings.Repeat("x", 63), "email": "bea@example.com", "email_verified": true}
 		largest := w.loginAs(person(strings.Repeat("n", auth.MaxName), groups[1:]...).With(long))
 		w.works(w.child(largest.Token, 0).Token)
 		if signers := len(w.signer(largest.Token).Chain.Endorsements); signers != 5 {
