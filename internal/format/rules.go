@@ -57,7 +57,7 @@ const (
 
 	Audience      Rule = 9 // A cluster may have its own audience, and no binding that of another cluster.
 	Events        Rule = 9 // A binding admits only those events of GitHub that insiders trigger, or that it names.
-	VerifiedEmail Rule = 9 // No binding goes by an email address that a JWT marks as unverified.
+	VerifiedEmail Rule = 9 // No binding goes by an email address that a JWT does not mark as verified.
 	Renew         Rule = 9 // There is RENEW, the result of a KEEP has its version's dates, and a batch compares its values.
 	GroupedBatch  Rule = 9 // Each transaction of a GROUP may have as many checks as operations.
 	Inherits      Rule = 9 // A namespace may record the layers that it inherits from.
@@ -69,4 +69,5 @@ const (
 	History       Rule = 9 // Each setting and CONFIG that takes effect leaves a row in the history of access.
 	SafeReads     Rule = 9 // Gateways give no program an incomplete environment, a loader variable or a wrapped value.
 	BatchedMoves  Rule = 9 // A transaction may have several purges that record moves.
+	CopyDestroys  Rule = 9 // The row of a version that arrived destroyed shows that a DESTROY has named it.
 )

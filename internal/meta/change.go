@@ -61,6 +61,11 @@ func (m *machine) changeVersions(t *transaction, s *opState, i int, res *metapb.
 				return err
 			}
 		}
+		if t.config.Level.Has(format.CopyDestroys) {
+			if err := m.markCopies(s); err != nil {
+				return err
+			}
+		}
 		return m.destroy(s, res)
 	case metapb.OpKind_DELETE_VERSIONS:
 		return m.deleteVersions(s, res)
@@ -261,6 +266,18 @@ func (m *machine) markTrimmed(s *opState) error {
 	for _, v := range s.trimmed {
 		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil
 		v.row.DueUs = 0
+		if err := m.put(v.key, v.old, v.row); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// markCopies marks the versions that a DESTROY names, and that may have arrived destroyed in a move. If max_versions had
+// destroyed one, holders and backups may still have its shards under the old name.
+func (m *machine) markCopies(s *opState) error {
+	for _, v := range s.copies {
+		v.row.DestroyRequested = true
 		if err := m.put(v.key, v.old, v.row); err != nil {
 			return err
 		}

@@ -21,6 +21,7 @@ type DestroyIndex struct {
 // destroyEntry records the destroys and moves of the versions of one name.
 type destroyEntry struct {
 	named      map[uint64]bool // destroyed by their numbers
+	requested  map[uint64]bool // named by a destroy, though they were destroyed already
 	lastOfAll  []uint64        // for each destroy of all versions and each purge that is no move, the last version that it destroyed
 	through    uint64          // those destroys and the moves cover the versions up to this one
 	movesOut   []Move          // away from this name
@@ -33,7 +34,7 @@ func (f *DestroyIndex) entry(path dsv.Path) *destroyEntry {
 		f.secrets = map[dsv.Path]*destroyEntry{}
 	}
 	if f.secrets[path] == nil {
-		f.secrets[path] = &destroyEntry{named: map[uint64]bool{}}
+		f.secrets[path] = &destroyEntry{named: map[uint64]bool{}, requested: map[uint64]bool{}}
 	}
 	return f.secrets[path]
 }
@@ -113,6 +114,9 @@ func (f *DestroyIndex) addVersion(path dsv.Path, n uint64, v *metapb.VersionRow)
 	if v.GetDestroyed() {
 		f.entry(path).named[n] = true
 	}
+	if v.GetDestroyRequested() {
+		f.entry(path).requested[n] = true
+	}
 	move, moved := moveIn(path, n, v)
 	switch {
 	case moved:
@@ -168,18 +172,24 @@ func (f *DestroyIndex) moveChain(path dsv.Path, n uint64) (moves []Move) {
 // ExplicitlyDestroyed reports whether a destroy, or a purge that is no move, has destroyed a version, under this name
 // or one to which it has moved.
 func (f *DestroyIndex) ExplicitlyDestroyed(path dsv.Path, n uint64) bool {
-	trimmed := false // The copy of a trimmed version looks as if it was destroyed by its number, though nobody requested that.
+	trimmed := false
 	for _, move := range f.moveChain(path, n) {
 		s := f.secrets[path]
 		destroyedIt := func(last uint64) bool { return n <= last && last < move.Last }
-		if s.named[n] && !trimmed || slices.ContainsFunc(s.lastOfAll, destroyedIt) {
+		if s.destroyedByNumber(n, trimmed) || slices.ContainsFunc(s.lastOfAll, destroyedIt) {
 			return true
 		}
 		trimmed = trimmed || n <= move.row.GetDestroyedTo()
 		path, n = move.To, move.NumberInCopy(n)
 	}
 	s := f.secrets[path]
-	return s != nil && (s.named[n] && !trimmed || n <= s.through)
+	return s != nil && (s.destroyedByNumber(n, trimmed) || n <= s.through)
+}
+
+// destroyedByNumber reports whether a destroy has named a version. The copy of a trimmed version has the mark of one
+// from the start, though nobody requested that.
+func (s *destroyEntry) destroyedByNumber(n uint64, isCopyOfTrimmed bool) bool {
+	return s.named[n] && !isCopyOfTrimmed || s.requested[n]
 }
 
 // DestroyedAfterMove reports whether a version has moved, and is explicitly destroyed.

@@ -17,6 +17,7 @@ type opState struct {
 	inherited     *metapb.Limits  // of its namespace
 	named         []*versionState // the versions that it names, without those that are destroyed already
 	trimmed       []*versionState // those that it names, and that max_versions has destroyed
+	copies        []*versionState // those that it is the first to name since they were imported and destroyed
 	highest       uint64          // the highest version that it names, also if that is destroyed
 	labels        []*metapb.Label // of the secret afterwards, if it changes them
 	destroyedSets []dsv.ShareSet  // of the versions that it has destroyed by name
@@ -218,6 +219,8 @@ func (m *machine) loadNamed(s *opState, numbers []uint64) (dsv.Code, error) {
 			s.named = append(s.named, v)
 		case v.n <= row.GetTrimmedTo() && !v.row.GetDestroyed():
 			s.trimmed = append(s.trimmed, v)
+		case v.row.GetDestroyed() && v.row.GetImported() != nil && !v.row.GetDestroyRequested():
+			s.copies = append(s.copies, v)
 		}
 	}
 	return "", nil

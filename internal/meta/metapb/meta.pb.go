@@ -4345,16 +4345,17 @@ type VersionRow struct {
 	Destruction      *Destruction           `protobuf:"bytes,13,opt,name=destruction,proto3" json:"destruction,omitempty"`                                     // by name
 	DestructionOfAll *Destruction           `protobuf:"bytes,14,opt,name=destruction_of_all,json=destructionOfAll,proto3" json:"destruction_of_all,omitempty"` // when this one was the last
 	// From level 4 on.
-	Json          bool     `protobuf:"varint,15,opt,name=json,proto3" json:"json,omitempty"`
-	ExpiresUs     int64    `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
-	Deleted       *Stamp   `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
-	Imported      *Stamp   `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
-	DueUs         int64    `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`                    // from level 6 on
-	Moved         *Moved   `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`                                  // from level 6 on: when this one was the last
-	Exposure      Exposure `protobuf:"varint,21,opt,name=exposure,proto3,enum=dsv.meta.v1.Exposure" json:"exposure,omitempty"` // from level 7 on
-	RenewedUs     int64    `protobuf:"varint,22,opt,name=renewed_us,json=renewedUs,proto3" json:"renewed_us,omitempty"`        // from level 9 on: when a RENEW has last set expires_us
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Json             bool     `protobuf:"varint,15,opt,name=json,proto3" json:"json,omitempty"`
+	ExpiresUs        int64    `protobuf:"varint,16,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"`
+	Deleted          *Stamp   `protobuf:"bytes,17,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Imported         *Stamp   `protobuf:"bytes,18,opt,name=imported,proto3" json:"imported,omitempty"`
+	DueUs            int64    `protobuf:"varint,19,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`                                  // from level 6 on
+	Moved            *Moved   `protobuf:"bytes,20,opt,name=moved,proto3" json:"moved,omitempty"`                                                // from level 6 on: when this one was the last
+	Exposure         Exposure `protobuf:"varint,21,opt,name=exposure,proto3,enum=dsv.meta.v1.Exposure" json:"exposure,omitempty"`               // from level 7 on
+	RenewedUs        int64    `protobuf:"varint,22,opt,name=renewed_us,json=renewedUs,proto3" json:"renewed_us,omitempty"`                      // from level 9 on: when a RENEW has last set expires_us
+	DestroyRequested bool     `protobuf:"varint,23,opt,name=destroy_requested,json=destroyRequested,proto3" json:"destroy_requested,omitempty"` // from level 9 on: a DESTROY has named it, after it was imported and destroyed
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *VersionRow) Reset() {
@@ -4532,6 +4533,13 @@ func (x *VersionRow) GetRenewedUs() int64 {
 		return x.RenewedUs
 	}
 	return 0
+}
+
+func (x *VersionRow) GetDestroyRequested() bool {
+	if x != nil {
+		return x.DestroyRequested
+	}
+	return false
 }
 
 var File_meta_proto protoreflect.FileDescriptor
@@ -4936,7 +4944,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tMountsRow\x12%\n" +
 	"\x0echanged_offset\x18\x01 \x01(\x03R\rchangedOffset\"7\n" +
 	"\tLabelsRow\x12*\n" +
-	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xa1\x06\n" +
+	"\x06labels\x18\x01 \x03(\v2\x12.dsv.meta.v1.LabelR\x06labels\"\xce\x06\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -4963,7 +4971,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x05moved\x18\x14 \x01(\v2\x12.dsv.meta.v1.MovedR\x05moved\x121\n" +
 	"\bexposure\x18\x15 \x01(\x0e2\x15.dsv.meta.v1.ExposureR\bexposure\x12\x1d\n" +
 	"\n" +
-	"renewed_us\x18\x16 \x01(\x03R\trenewedUs*8\n" +
+	"renewed_us\x18\x16 \x01(\x03R\trenewedUs\x12+\n" +
+	"\x11destroy_requested\x18\x17 \x01(\bR\x10destroyRequested*8\n" +
 	"\bExposure\x12\x18\n" +
 	"\x14EXPOSURE_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NEAR\x10\x01\x12\b\n" +

@@ -313,3 +313,33 @@ func TestDestroyUnderALaterNameClearsMovedShards(t *testing.T) {
 		}
 	})
 }
+
+func TestDestroyOfItsCopyClearsAShardThatWasTrimmedBeforeTheMove(t *testing.T) {
+	withTrimming(t, func(t *testing.T, c *trimming) {
+		_, before := c.put()
+		c.put()
+		c.put()
+		move := func(from, to string) {
+			last := &metapb.Imported{Version: 3, Skipped: 2, Last: true, Intervals: []*metapb.Interval{{FromUs: 1}}}
+			_, copied := c.do([]core.Op{{Kind: metapb.OpKind_IMPORT, Key: to, Value: "v", Options: &metapb.OpOptions{Imported: last}}})
+			moved := &metapb.OpOptions{IfUnchangedSince: &copied, MovedTo: &metapb.Copy{Namespace: "app", Key: to, Offset: copied}}
+			c.do([]core.Op{{Kind: metapb.OpKind_PURGE, Key: from, Options: moved}})
+			time.Sleep(2 * time.Second)
+		}
+		destroy := func(key string, version uint64) {
+			c.do([]core.Op{{Kind: metapb.OpKind_DESTROY, Key: key, Versions: []uint64{version}}})
+			time.Sleep(2 * time.Second)
+		}
+		move("K", "L")
+		c.want("after a move", 4, 1)
+		destroy("L", 1)
+		c.want("after the destroy of a trimmed version", 3, 1)
+		move("L", "M")
+		c.want("after another move", 4, 1)
+		destroy("M", 2)
+		c.want("after the destroy of the other, two names later", 3, 1)
+		if !c.covers(before)[0] {
+			t.Error("backups would no longer fit one from before the moves")
+		}
+	})
+}

@@ -259,7 +259,11 @@ func (m *Machine) change(p *metapb.Prepare, i int, holders []uint32) *metapb.OpR
 		s.destroyedTo = s.last()
 	case is(op, destroy, hide):
 		for _, n := range named {
-			if v := s.versions[n-1]; is(op, destroy) && n <= s.trimmedTo && m.config.Level >= 6 {
+			v := s.versions[n-1]
+			if is(op, destroy) && v.Destroyed && v.Imported != nil && m.config.Level >= 9 {
+				v.DestroyRequested = true
+			}
+			if is(op, destroy) && n <= s.trimmedTo && m.config.Level >= 6 {
 				v.Destroyed, v.Digests, v.Holders, v.DueUs = true, nil, nil, 0
 			}
 		}
