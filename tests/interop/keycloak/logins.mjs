@@ -12,7 +12,6 @@ ctl("role create shop-dev --rule shop/dev=read,list");
 ctl("issuer create sso --url", env.DSV_TEST_PROVIDER, "--ca-file", env.DSV_TEST_PROVIDER_CA);
 ctl(`binding create sso/developers ${common} --group developers`);
 ctl(`binding create sso/guests ${common} --email verified@example.com --email unverified@example.com`);
-ctl(`binding create sso/named ${common} --claim preferred_username=unverified`);
 ctl("role create pay --rule pay=read,create");
 ctl("issuer create sso-e2e --end-to-end --url", env.DSV_TEST_PROVIDER, "--ca-file", env.DSV_TEST_PROVIDER_CA);
 ctl("binding create sso-e2e/developers --role pay --group developers --name-claim email");
@@ -128,7 +127,7 @@ test("--email admits only a verified address", async (t) => {
 });
 
 test("nobody is named by an unverified address", async (t) => {
-  assert.match(await laptop(t).login("unverified", "sso/named"), /^4: .*it goes by your email address/s);
+  assert.match(await laptop(t).login("unverified", "sso/developers"), /^4: .*it goes by your email address/s);
 });
 
 test("a person signs in to the console, and out", async (t) => {
