@@ -76,7 +76,8 @@ func TestWorkDoesNotGrow(t *testing.T) {
 		}
 		return *last
 	}
-	const offsetBytes = 3 * 2 // each of the three records writes its offset, a varint, which gets up to two bytes longer
+	// Each of the three records writes its offset twice, once for the history of access. That varint gets up to two bytes longer.
+	const offsetBytes = 3 * 2 * 2
 	if few, many := after(10), after(*records); few.rows == 0 || many.rows != few.rows || many.read != few.read || many.bytes > few.bytes+offsetBytes {
 		t.Errorf("%+v after 10, and %+v after %d", few, many, *records)
 	}
