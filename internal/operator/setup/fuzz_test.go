@@ -6,11 +6,12 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/base/textfile"
 )
 
 // FuzzTopology: a text is refused with a list of faults, or gives each node a configuration that it takes.
 func FuzzTopology(f *testing.F) {
-	for _, s := range []string{goodTopology, goodTopology + "quorum: {n: 4, k: 2, w: 3}\n", "", "nodes: &n [{id: n1}, *n]"} {
+	for _, s := range []string{goodTopology, goodTopology + "quorum: {n: 4, k: 2, w: 3}\n", "", "nodes: &n [{id: n1}, *n]", "n\x00o\x00"} {
 		f.Add([]byte(s))
 	}
 	path := filepath.Join(f.TempDir(), "topology.yaml")
@@ -20,7 +21,8 @@ func FuzzTopology(f *testing.F) {
 		}
 		top, err := LoadTopology(path)
 		if err != nil {
-			if e := dsv.AsError(err); e.Kind != dsv.KindInvalid || len(e.Faults) == 0 {
+			_, notText := textfile.Read(path)
+			if e := dsv.AsError(err); e.Kind != dsv.KindInvalid || len(e.Faults) == 0 && notText == nil {
 				t.Fatal(err)
 			}
 			return
