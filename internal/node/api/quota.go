@@ -1,6 +1,7 @@
 package api
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -51,8 +52,8 @@ func (q *quotas) requests(route *Route) (*limit.Quota, int64) {
 type memoryAccount struct {
 	quotas  *quotas
 	caller  string
-	charged int64
-	upload  int64 // what the request holds of quotas.uploads
+	charged atomic.Int64 // The layers of an environment are fetched concurrently.
+	upload  int64        // what the request holds of quotas.uploads
 }
 
 // reserveUpload takes room for the whole of a large body.
@@ -68,13 +69,12 @@ func (a *memoryAccount) charge(bytes int64) error {
 	if !a.quotas.memory.Take(a.caller, bytes, a.quotas.maxMemory) {
 		return errTooMuchMemory
 	}
-	a.charged += bytes
+	a.charged.Add(bytes)
 	return nil
 }
 
 func (a *memoryAccount) release() {
-	a.quotas.memory.Release(a.caller, a.charged)
-	a.charged = 0
+	a.quotas.memory.Release(a.caller, a.charged.Swap(0))
 	if a.upload > 0 {
 		a.quotas.uploads.Release(a.caller, a.upload)
 		a.upload = 0
@@ -82,5 +82,5 @@ func (a *memoryAccount) release() {
 }
 
 // ChargeMemory charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany if
-// the caller's quota has no room. Public routes have no quota, and must not call it.
+// the caller's quota has no room. Public routes have no quota, and must not call it. It is safe for concurrent use.
 func (c *Call) ChargeMemory(bytes int) error { return c.memory.charge(int64(bytes)) }
