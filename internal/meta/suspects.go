@@ -107,7 +107,7 @@ func (d *SuspectFinder) AddRestored(chunk *metapb.Chunk) error {
 }
 
 // newName returns the name to which a version has moved. The version is suspect if it was destroyed there, or if it
-// arrived there as destroyed, because a later destroy of such a version leaves no trace.
+// arrived there as destroyed, because below level 9 a later destroy of such a version leaves no trace.
 func (d *SuspectFinder) newName(at Location) (_ dsv.Path, isSuspect bool) {
 	chain := d.destroys.moveChain(at.Path, at.Number)
 	isSuspect = d.DestroyedAfterMove(at.Path, at.Number)

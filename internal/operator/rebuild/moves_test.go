@@ -72,17 +72,19 @@ func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
 		}
 		destroy := func(key string) { write("new", core.Op{Kind: metapb.OpKind_DESTROY, Key: key, Versions: []uint64{1}}) }
 
-		writeAt(1, "old", put("KEPT"), put("PROVEN"), put("UNTRUSTED"), put("TRIMMED"), put("UNFINISHED"), put("UNMOVED"))
+		writeAt(1, "old", put("KEPT"), put("PROVEN"), put("UNTRUSTED"), put("TRIMMED"), put("MARKED"), put("UNFINISHED"), put("UNMOVED"))
 		writeAt(2, "old", put("RENAMED"))
 		nodes := []*reported{restoredFrom(t, c, c.Nodes[0])}
 		endMove("KEPT", copyAs("KEPT", 1, 0))
 		endMove("PROVEN", copyAs("PROVEN", 1, 0))
 		destroy("PROVEN")
-		trim := put("TRIMMED")
-		trim.Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(uint32(1)), MayDestroy: true}}
-		writeAt(3, "old", trim)
-		endMove("TRIMMED", copyAs("TRIMMED", 3, 1))
-		destroy("TRIMMED")
+		for _, key := range []string{"TRIMMED", "MARKED"} {
+			trim := put(key)
+			trim.Options = &metapb.OpOptions{Metadata: &metapb.MetadataChange{MaxVersions: new(uint32(1)), MayDestroy: true}}
+			writeAt(3, "old", trim)
+			endMove(key, copyAs(key, 3, 1))
+		}
+		destroy("MARKED")
 		copyAs("UNFINISHED", 1, 0)
 		destroy("UNFINISHED")
 		copyAs("OTHER", 2, 0)
@@ -106,6 +108,13 @@ func TestRestoreNamesWhatMayHaveBeenDestroyedAfterAMove(t *testing.T) {
 		}
 		if want := []string{"RENAMED OTHER", "TRIMMED TRIMMED", "UNFINISHED UNFINISHED", "UNTRUSTED UNTRUSTED"}; !slices.Equal(named, want) {
 			t.Errorf("it names %q, want %q:\n%s", named, want, said)
+		}
+		var stay []string
+		for _, v := range b.destroyed[0] {
+			stay = append(stay, v.Path.Key.String())
+		}
+		if want := []string{"MARKED", "PROVEN"}; !slices.Equal(stay, want) {
+			t.Errorf("%q stay destroyed, want %q", stay, want)
 		}
 	})
 }
